@@ -24,6 +24,7 @@ from pysedna.controller.children.writer import ChildWriter, Engine
 from pysedna.controller.errors import OwnershipConflict, TemporaryError
 from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import get_live
+from pysedna.controller.reconcile.request_pool import Task
 from pysedna.controller.util.changes import merge_patch, with_changes
 
 Given = Sequence[tuple[Child, Json]]  # the children of a stage, each also as plain data
@@ -39,8 +40,6 @@ class ChildSet:
         self.writer = ChildWriter(engine, owner, memory, attempt)
         self.pruner = Pruner(engine, self.writer, attempt)
         self.outcomes: dict[ChildId, Outcome] = {}
-        self.is_applied = False
-        """Whether `apply` has been called."""
         self.is_complete = False
         """Whether all children have been named."""
         self.error: Exception | None = None
@@ -51,6 +50,7 @@ class ChildSet:
         self._unserved: list[ChildId] = []  # the children whose kind is about to be served
         self._listed: dict[tuple[str, str], set[str]] = {}  # by group and kind, the uids that `current` has returned
         self._refusals: list[Refusal] = []
+        self._check_deletions = True  # the last call of `apply` decides
         self._has_final_call = self._has_failed = self._has_waiting_stage = False
 
     @property
@@ -60,8 +60,7 @@ class ChildSet:
 
     def current(self, kind: tuple[str, str]) -> list[Object]:
         """See `Context.children`."""
-        self._engine.kinds.search(self._attempt.unguarded, kind)
-        stored = self._engine.kinds.stored(self.owner, self.writer.resource, kind)
+        stored = [child for child in self._engine.kinds.stored(self.owner, kind) if not self.pruner.is_orphaned(child)]
         children = [child.obj for child in stored if marks.relation(child.obj, self.owner) in marks.LISTED]
         self._hand_out(children)
         self._listed.setdefault((kind[0].rpartition("/")[0], kind[1]), set()).update(child.uid for child in children)
@@ -75,10 +74,11 @@ class ChildSet:
                 "apply_children was called again after a call that names all children. Pass the lists to one call as "
                 "stages, or add prune=False to all calls but the last"
             )
-        self.is_applied, self._has_final_call, self.writer.check = True, prune, check
+        self._has_final_call = prune
         given = self._serialize(stages)
-        outcomes = self._apply_all(given)
+        outcomes = self._apply_all(given, check=check)
         self._has_failed, self.is_complete = failed_before, prune and not failed_before
+        self._check_deletions = check
         self._hand_out([outcome.stored for outcome in outcomes if outcome.stored is not None])
         if not check:
             return Children(outcomes, [*self._refusals, *self._refused_deletions()])
@@ -90,14 +90,16 @@ class ChildSet:
     def prune(self) -> None:
         """Delete the children that were not named, if all have been. Call it when the reconcile has ended."""
         if self.is_complete and not self._has_failed:
-            self.pruner.prune(self.outcomes, self._listed, only_obstacles=self._has_waiting_stage)
+            self.pruner.prune(
+                self.outcomes, self._listed, only_obstacles=self._has_waiting_stage, check=self._check_deletions
+            )
             if not self._has_waiting_stage:
                 named = {str(child.key) for child in self.outcomes if child[:2] == jobs.JOB}
                 self._record({key: run for key, run in jobs.record(self.owner).items() if key in named})
 
     def _refused_deletions(self) -> list[Refusal]:
         """Return what an earlier reconcile could not prune. This one will try only after the function has returned."""
-        stored = self._engine.kinds.stored(self.owner, self.writer.resource, known=self.outcomes)
+        stored = self._engine.kinds.stored(self.owner)
         ids = sorted(each.id for each in stored if each.id not in self.outcomes and not each.obj.deletion_timestamp)
         return [
             refusal for each in ids if (refusal := self.writer.memory.retries.refusal(self.owner, ("delete", each)))
@@ -123,7 +125,7 @@ class ChildSet:
             if data["kind"] == CRD[1] and (kind := defined_kind(data)):
                 self._definitions[kind] = self._wanted(child, data)
         named = [[self._wanted(child, data) for child, data in stage] for stage in given]
-        named = retention.keep_namespaces(named, partial(self._engine.kinds.stored, self.owner, self.writer.resource))
+        named = retention.keep_namespaces(named, partial(self._engine.kinds.stored, self.owner))
         for each in chain(*named):
             if each.id in self.outcomes:
                 raise ValueError(f"{each.id} is named twice: give each child of a kind its own metadata.name")
@@ -176,19 +178,19 @@ class ChildSet:
 
     # Writing
 
-    def _apply_all(self, given: Sequence[Given]) -> list[Outcome]:
+    def _apply_all(self, given: Sequence[Given], *, check: bool) -> list[Outcome]:
         named, blocked = self._name(given), ""
         for stage in named:
             if blocked:
                 self._postpone(stage, blocked)
                 continue
-            self._apply_stage(stage)
+            self._apply_stage(stage, check=check)
             if stage is not named[-1] and (unready := first_unready([self.outcomes[child.id] for child in stage])):
                 blocked = f"its stage waits for {unready[0]}"
         self._has_waiting_stage |= bool(blocked)
         return [self.outcomes[child.id] for child in chain(*named)]
 
-    def _apply_stage(self, stage: Sequence[Wanted]) -> None:
+    def _apply_stage(self, stage: Sequence[Wanted], *, check: bool) -> None:
         for child in stage:
             self.outcomes[child.id].stored = self._cached(child)
         self._record_completed(stage)
@@ -196,10 +198,11 @@ class ChildSet:
             failed = [each.id for each in self.outcomes.values() if each.error or (each.waiting and not each.stored)]
             unwritten = {address: child for child in failed for address in addresses(child)}
             due = [child for child in wave if self._is_due(child, unwritten)]
-            if self.writer.check:
-                self._attempt.run_all([partial(self._converge, child) for child in due])
+            writes: dict[Request, Task] = {self._request(each): partial(self._converge, each, check) for each in due}
+            if check:
+                self._attempt.run_all([*writes.values()])
                 continue
-            refusals = self.writer.with_backoff({self._request(child): partial(self._converge, child) for child in due})
+            refusals = self.writer.with_backoff(writes)
             for (_, refused), refusal in refusals.items():
                 self.outcomes[refused].error = refusal.error
                 self._refusals.append(refusal)
@@ -258,18 +261,18 @@ class ChildSet:
         is_new = stored is None or marks.relation(stored, self.owner) is Relation.FOREIGN
         return "create" if is_new else "update", child.id
 
-    def _converge(self, child: Wanted) -> None:
+    def _converge(self, child: Wanted, check: bool) -> None:
         outcome = self.outcomes[child.id]
         try:
             if outcome.stored is not None and marks.relation(outcome.stored, self.owner) is Relation.FOREIGN:
                 outcome.stored = get_live(self.writer.resource(child.kind), child.id.key)
-            self.writer.converge(child, outcome)
+            self.writer.converge(child, outcome, check=check)
         except (ApiError, TemporaryError) as error:
             if isinstance(error, KindNotFoundError) and child.id[:2] in self._definitions:
                 self.writer.delays.append(_DISCOVERY_SECONDS)
                 self._unserved.append(child.id)
                 outcome.waiting = "its kind is not served yet"
-            elif self.writer.check:
+            elif check:
                 outcome.error = error
             else:
                 raise

@@ -8,7 +8,7 @@ the uid of the owner, allow a deletion.
 from __future__ import annotations
 
 import enum
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, NamedTuple
 
@@ -25,7 +25,9 @@ WRITTEN_FOR = "pysedna.io/written-for"
 DIGEST = "pysedna.io/digest"
 PARTS = "pysedna.io/part-digests"  # see `changes`
 COMPLETED = "completed.pysedna.io/"  # and the name of a reconciler: an annotation of the owner, see `jobs`
-_MARKS = (CONTROLLER, OWNER, OWNER_UID, WRITTEN_FOR, DIGEST, PARTS)
+PROPAGATION = "pysedna.io/deletion"  # an annotation of the owner, see `propagation`
+_MARKS = (CONTROLLER, OWNER, OWNER_UID, WRITTEN_FOR, DIGEST, PARTS, PROPAGATION)
+_IN_MESSAGE = 5  # children
 
 
 class ChildId(NamedTuple):
@@ -92,7 +94,24 @@ LISTED = (Relation.OWN, Relation.RESTORED, Relation.HANDED_OVER)
 
 
 def relation(child: Object, owner: Owner) -> Relation:
-    """Return what `child` is to `owner`."""
+    """Return what `child` is to `owner`. The first row that fits decides.
+
+    =========================================================  ===========  ==========================================
+    the object has                                            relation     for example
+    =========================================================  ===========  ==========================================
+    another controller                                        FOREIGN      a pod of a ReplicaSet
+    all marks of this owner, written for this object           OWN          a child that a reconcile has created
+    the label and annotation of another reconciler             FOREIGN      a child of a second operator
+    a reference to the owner, and marks that were copied       FREE         ``kubectl get -o yaml`` with a new name
+    a reference to the owner                                  HANDED_OVER  a child of an earlier operator
+    marks with the owner's key, but not its uid                RESTORED     a child from a backup
+    marks for both names, with the owner in another namespace  RELOCATED    the ClusterRole of a restored namespace
+    no marks or copied ones, and the reconciler adopts         FREE         an object of a Helm release
+    anything else                                             FOREIGN      an object with the same name
+    =========================================================  ===========  ==========================================
+
+    HANDED_OVER and RESTORED become FREE if one mark names another reconciler, and RELOCATED if the marks were copied.
+    """
     marks, controller = child.annotations, child.controller
     if controller is not None and controller.uid != owner.obj.uid:
         return Relation.FOREIGN
@@ -152,6 +171,17 @@ def explain_foreign_child(child: Object, owner: Owner) -> str:
     if (controller.kind, controller.name) == (owner.obj.kind, owner.obj.name):
         return f"{start} but to an earlier one of that name; the garbage collector is about to remove it"
     return f"{start} but to {controller.kind} {controller.name}: use another name"
+
+
+def finalizer_of(reconciler: str) -> str:
+    """Return the finalizer of the reconciler with this name."""
+    return f"pysedna.io/{reconciler}"
+
+
+def name_some(children: Sequence[ChildId]) -> str:
+    """Return the first few of `children` for a message, and the number of the others."""
+    more = f" and {len(children) - _IN_MESSAGE} more" if len(children) > _IN_MESSAGE else ""
+    return ", ".join(map(str, children[:_IN_MESSAGE])) + more
 
 
 def without_marks(metadata: Mapping[str, Any]) -> Json:

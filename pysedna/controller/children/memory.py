@@ -1,12 +1,13 @@
 """`Memory`: all that a reconciler remembers of one object between its reconciles.
 
-It only delays writes and keeps messages from being repeated, so losing it in a restart is safe. Only the reconcile of
-the object's key changes it, and the reconcile that finds the object gone drops it.
+Losing it in a restart is safe: it delays writes, and keeps messages from being repeated. Only the reconcile of the
+object's key changes it, and the reconcile that finds the object gone drops it.
 """
 
 from __future__ import annotations
 
 from pysedna.controller.children.fights import Fights
+from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.retries import Retries
 from workqueue import Clock
 
@@ -18,3 +19,5 @@ class Memory:
         self.uid = uid
         self.fights = Fights(clock)
         self.retries = Retries(clock)
+        self.unanswered: dict[ChildId, tuple[str, str]] = {}
+        """The children outside its namespace whose creation has failed but may still be applied, with their kinds."""

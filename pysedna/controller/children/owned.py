@@ -1,28 +1,24 @@
 """`OwnedKinds`: the caches of a reconciler's children, which tell what is stored for an owner.
 
 They select our label, so that owning Secrets does not load every Secret of the cluster. An object that has lost the
-label, or was handed over without it, is a *stray*. To a watch with a selector the loss of a label looks like a
-deletion, and only a live read can tell them apart.
+label is found again only if a reconcile asks for it by name. So removing the label releases a child.
 """
 
 from __future__ import annotations
 
-import threading
-from collections.abc import Callable, Container, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from informers import Client, Event, GroupVersionKind, Object, ObjectKey, Resource
+from informers import GroupVersionKind, Object, ObjectKey
 from informers.objects.models import kind_of
 from pysedna.controller.children import marks
-from pysedna.controller.children.marks import ChildId, Owner
+from pysedna.controller.children.marks import Owner
 from pysedna.controller.children.order import CRD
 from pysedna.controller.children.retention import Stored
-from pysedna.controller.reconcile.caches import Cache, get_live, list_metadata
+from pysedna.controller.reconcile.caches import Cache
 from pysedna.controller.reconcile.watches import Owns, Watch
 from pysedna.kinds import TRAITS
-
-Resources = Callable[[tuple[str, str]], Resource]
 
 
 class OwnedKind(NamedTuple):
@@ -70,9 +66,6 @@ class OwnedKinds:
     ) -> None:
         self._reconciler, self._owners, self._adopt = reconciler, owners, adopt
         self._index = f"children-of-{reconciler}"
-        self._lock, self._search_lock = threading.Lock(), threading.Lock()
-        self._strays: dict[ObjectKey, dict[tuple[GroupVersionKind, ObjectKey], str]] = {}  # their last known versions
-        self._searched: set[GroupVersionKind] = set()
         self.watches = [*map(self._watch, owns)]
         self._kinds = {
             kind_of(child.kind): OwnedKind(child, cache_of(watch))
@@ -92,40 +85,18 @@ class OwnedKinds:
         statuses = [owned.cache.informer.status() for owned in self._kinds.values()]
         return any(not status.synced and not status.last_error for status in statuses)
 
-    def stored(
-        self, owner: Owner, resources: Resources, kind: tuple[str, str] | None = None, *, known: Container[ChildId] = ()
-    ) -> list[Stored]:
-        """Return the objects that may be children of `owner`, of one kind or of all, without `known` strays."""
+    def stored(self, owner: Owner, kind: tuple[str, str] | None = None) -> list[Stored]:
+        """Return the cached objects that may be children of `owner`, of one kind or of all."""
         found: dict[str, Stored] = {}  # by uid: a kind may be cached in two API versions
         for owned in self._kinds.values() if kind is None else [self[kind]]:
-            for child in (*self._cached(owned.cache, owner), *self._read_strays(owned.cache, owner, resources, known)):
+            for child in self._cached(owned.cache, owner):
                 found.setdefault(child.uid, Stored(child, owned.owns))
         return [*found.values()]
 
-    def search(self, client: Client, kind: tuple[str, str] | None = None) -> None:
-        """Find the strays from before the caches were started, of one kind or of all. Lists each kind only once."""
-        kinds = self._kinds.keys() if kind is None else {self[kind].cache.kind}
-        if self._adopt or kinds <= self._searched:
-            return
-        with self._search_lock:
-            for each in sorted(kinds - self._searched):
-                for child in list_metadata(client, self._kinds[each].cache, f"{marks.CONTROLLER}!={self._reconciler}"):
-                    self._add_stray(each, child)
-                self._searched.add(each)
-
-    def forget(self, owner: ObjectKey) -> None:
-        """Drop the strays of an owner that is gone."""
-        with self._lock:
-            self._strays.pop(owner, None)
-
     def _watch(self, child: Owns) -> Watch:
-        def observe(event: Event) -> None:
-            if event.new is None and not self._adopt:
-                self._add_stray(kind_of(child.kind), event.object)
-
         selectors = ["" if self._adopt else f"{marks.CONTROLLER}={self._reconciler}", str(child.labels or "")]
         options = child.keywords() | {"labels": ",".join(filter(None, selectors)) or None, "managed_fields": True}
-        return Watch(child.kind, self._owner_keys, child.predicates, observers=[observe], **options)
+        return Watch(child.kind, self._owner_keys, child.predicates, **options)
 
     def _owner_keys(self, child: Object) -> list[ObjectKey]:
         keys = [key] if (key := marks.owner_key(child)) else []
@@ -146,34 +117,6 @@ class OwnedKinds:
         for value in (owner.obj.uid, str(owner.obj.key)):
             # The children in a namespace that syncs later cause another reconcile, as long as the owner exists.
             yield from (cache.informer.lister if owner.is_deleted else cache).by_index(self._index, value)
-
-    def _add_stray(self, kind: GroupVersionKind, child: Object) -> None:
-        if child.deletion_timestamp is None:
-            for key in filter(self._is_cached, self._owner_keys(child)):
-                with self._lock:
-                    self._strays.setdefault(key, {})[kind, child.key] = child.resource_version
-
-    def _read_strays(
-        self, cache: Cache, owner: Owner, resources: Resources, known: Container[ChildId]
-    ) -> Iterator[Object]:
-        if owner.obj.key not in self._strays or cache.is_absent():
-            return
-        with self._lock:
-            strays = [stray for stray in self._strays.get(owner.obj.key, {}).items() if stray[0][0] == cache.kind]
-        for (kind, key), version in strays:
-            is_cached = cache.informer.has_synced(key.namespace) and key in cache.informer.lister
-            if not is_cached and ChildId(kind.group, kind.kind, key) in known:
-                continue
-            child = None if is_cached else get_live(resources(kind), key)
-            if child is not None and marks.relation(child, owner) in marks.LISTED:
-                yield child
-                continue
-            with self._lock:
-                versions = self._strays.get(owner.obj.key, {})
-                if versions.get((kind, key)) == version:  # it has not left the cache again meanwhile
-                    del versions[kind, key]
-                if not versions:
-                    self._strays.pop(owner.obj.key, None)
 
 
 def _index_values(child: Object) -> list[str]:

@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 
-from informers import ApiError, Object
-from pysedna.controller.children import fields, plan, retention
+from informers import ApiError, Object, Resource
+from pysedna.controller.children import fields, marks, plan, propagation, retention
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.order import CRD, defined_kind
 from pysedna.controller.children.plan import Write
+from pysedna.controller.children.propagation import Policy
 from pysedna.controller.children.result import Outcome
 from pysedna.controller.children.retention import Retention, Stored, Unwritten
 from pysedna.controller.children.writer import ChildWriter, Engine
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.reconcile.attempt import Attempt
+from pysedna.controller.reconcile.caches import get_live
 
 _UNNAMED, _OWNER_DELETED = "it is no longer named", "its owner is being deleted"
 
@@ -27,6 +30,8 @@ class Pruner:
         """The children that are no longer named but stay. None until `prune` has found out."""
         self.waits_for: ChildId | None = None
         """A child that has to be gone before the others are deleted."""
+        self.policy: Policy | None = None
+        """How the owner was deleted. None if it was not, or if `find_policy` has not found out."""
         self._engine, self._writer, self._attempt = engine, writer, attempt
 
     def prune(
@@ -35,14 +40,16 @@ class Pruner:
         listed: Mapping[tuple[str, str], Collection[str]],
         *,
         only_obstacles: bool,
+        check: bool,
     ) -> None:
         """Delete the children that are not `named`, or only those that keep a named one from being written.
 
         :param listed: by group and kind, the uids of the children that the reconcile has chosen from. One that has
             reached the cache since then is left to the next reconcile
+        :param check: the option of `Context.apply_children`
         """
         owner = self._writer.owner
-        stored = self._engine.kinds.stored(owner, self._writer.resource, known=named)
+        stored = self._engine.kinds.stored(owner)
         present = {ChildId.of(owner.obj), *named, *(child.id for child in stored)}  # a status write is retried too
         self._writer.memory.fights.retain(present)
         self._writer.memory.retries.retain(present)
@@ -59,26 +66,60 @@ class Pruner:
         to_delete = retention.deletable_now(obsolete, unwritten, only_obstacles=only_obstacles)
         self.left = sorted(child.id for child in left)
         self._release(left)
-        self._delete(to_delete, stored, _UNNAMED)
+        self._delete([child for child in to_delete if not self.is_orphaned(child)], stored, _UNNAMED, check=check)
 
-    def finalize(self, applied: Collection[Outcome] = ()) -> bool:
-        """Delete the children that the garbage collector does not know, or would delete in the wrong order.
+    def find_policy(self, seen: Policy | None, applied: Collection[Outcome] = ()) -> None:
+        """Find out how the owner was deleted, if any child depends on that, and record it in the owner.
 
-        Return False if it has orphaned the others, so that these stay too.
+        The record is needed because the evidence does not last: the finalizer itself deletes some of it.
+
+        :param seen: what the events of the owner have proved
+        :param applied: the children that this reconcile has written
         """
-        owner, self._writer.check = self._writer.owner, True  # a refused deletion must keep the finalizer in place
-        stored = {child.id: child for child in self._engine.kinds.stored(owner, self._writer.resource)}
-        stored |= {each.id: Stored(each.stored, each.owns) for each in applied if each.stored is not None}
+
+        def write(resource: Resource, current: Object) -> Object:
+            self.policy = propagation.decide(replace(owner, obj=current), self._read_witnesses(children), seen)
+            value = self.policy and propagation.annotation(current, self.policy)
+            if value in (None, current.annotations.get(marks.PROPAGATION)):
+                return current
+            metadata = {"resourceVersion": current.resource_version, "annotations": {marks.PROPAGATION: value}}
+            return resource.patch(current.key, {"metadata": metadata})
+
+        owner, children = self._writer.owner, [*self._children(applied).values()]
+        if self.policy is None and (self._writer.memory.unanswered or retention.to_finalize(owner, children)):
+            self._writer.change_owner(write, quietly=True)
+
+    def is_orphaned(self, child: Stored) -> bool:
+        """Whether `child` outlives its owner because of the way in which the owner was deleted, or may have been."""
+        owner = self._writer.owner
+        if not owner.is_deleted or child.retention is Retention.KEEP:
+            return False
+        if not owner.can_be_referenced(child.obj.namespace):
+            return self.policy != "Cascade"
+        return propagation.ORPHAN in owner.obj.finalizers or not owner.is_referenced_by(child.obj)
+
+    def finalize(self, applied: Collection[Outcome] = ()) -> None:
+        """Delete the children that the garbage collector does not know, or would delete in the wrong order."""
+        owner, kinds = self._writer.owner, self._engine.kinds
+        stored = self._children(applied)
+        for child, kind in self._writer.memory.unanswered.items():
+            if child not in stored and (obj := get_live(self._writer.resource(kind), child.key)) is not None:
+                stored[child] = Stored(obj, kinds[kind].owns)
         children = [*stored.values()]
         self._release(children)
         to_delete = retention.to_finalize(owner, children)
-        self._delete(to_delete or (), children, _OWNER_DELETED)
-        return to_delete is not None
+        if self.policy is None and (kept := sorted(child.id for child in to_delete if self.is_orphaned(child))):
+            self._writer.warn(
+                "ChildrenKept",
+                f"kept {marks.name_some(kept)}: the operator cannot tell whether the object was deleted with "
+                "--cascade=orphan. If they and their data are no longer needed, delete them by hand",
+            )
+        self._delete([child for child in to_delete if not self.is_orphaned(child)], children, _OWNER_DELETED)
 
     def delete_late_children(self) -> None:
         """Delete the children that were created after their owner was finalized, by a write that had timed out."""
         owner = self._writer.owner
-        stored = self._engine.kinds.stored(owner, self._writer.resource)
+        stored = self._engine.kinds.stored(owner)
         late = [
             child
             for child in stored
@@ -88,13 +129,29 @@ class Pruner:
         ]
         self._delete(late, stored, "its owner has been deleted")
 
+    def _children(self, applied: Collection[Outcome]) -> dict[ChildId, Stored]:
+        cached = {child.id: child for child in self._engine.kinds.stored(self._writer.owner)}
+        return cached | {each.id: Stored(each.stored, each.owns) for each in applied if each.stored is not None}
+
+    def _read_witnesses(self, children: Sequence[Stored]) -> Iterator[Object]:
+        """Read the children that were given an owner reference. The cache may not show yet that they have lost it."""
+        owner = self._writer.owner
+        for child in children:
+            if owner.can_be_referenced(child.obj.namespace):
+                live = get_live(self._writer.resource((child.obj.api_version, child.obj.kind)), child.id.key)
+                is_ours = live is not None and marks.relation(live, owner) is marks.Relation.OWN
+                if live is not None and is_ours and Stored(live, child.owns).retention is not Retention.KEEP:
+                    yield live
+
     def _release(self, children: Sequence[Stored]) -> None:
         owner = self._writer.owner
         for child in children:
             if child.retention is Retention.KEEP and retention.is_deletable(child.obj, owner):
                 self._writer.remove(child.obj, partial(plan.release, owner))
 
-    def _delete(self, to_delete: Sequence[Stored], children: Sequence[Stored], cause: str) -> None:
+    def _delete(
+        self, to_delete: Sequence[Stored], children: Sequence[Stored], cause: str, *, check: bool = True
+    ) -> None:
         definitions = [child.obj for child in children if to_delete and child.id[:2] == CRD]
         defined = {kind for crd in definitions if (kind := defined_kind(crd))}
         errors: list[ApiError] = []
@@ -103,7 +160,7 @@ class Pruner:
             try:
                 left = self._writer.remove(child.obj, partial(self._deletion, child, cause))
             except ApiError as error:
-                if not self._writer.check:
+                if not check:
                     raise
                 errors.append(error)
                 left = child.obj
@@ -113,7 +170,7 @@ class Pruner:
 
         order = retention.deletion_order(to_delete, defined)
         for number, wave in enumerate(order, start=1):
-            if self._writer.check:
+            if check:
                 self._attempt.run_all([partial(delete, child) for child in wave])
             else:
                 self._writer.with_backoff({("delete", child.id): partial(delete, child) for child in wave})

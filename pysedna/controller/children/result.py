@@ -102,7 +102,8 @@ class Children:
         if (child := self.get(kind, name)) is None:
             for outcome in self._outcomes:
                 if outcome.is_slowed and outcome.stored is None and outcome.id.kind == kind_of(kind).kind:
-                    raise TemporaryError(outcome.waiting)  # no reconcile can be expected to allow for this
+                    # The child is missing because we slowed down its creation. Retry instead of raising KeyError.
+                    raise TemporaryError(outcome.waiting)
             what = f"{kind_of(kind).kind} {name}".rstrip()
             raise KeyError(f"there is no child {what}; for one whose stage may not have been reached, use children.get")
         return child

@@ -94,7 +94,9 @@ def runs_pods(child: ChildId) -> bool:
 
 
 def is_deletable(child: Object, owner: Owner) -> bool:
-    """Whether `child` is certain to be a child of `owner`."""
+    """Whether `child` is certain to be a child of `owner`, and has not been released by removing its label."""
+    if not owner.adopt and child.labels.get(marks.CONTROLLER) != owner.reconciler:
+        return False
     relation = marks.relation(child, owner)
     is_shared = len(child.owner_references) > 1
     return relation is Relation.OWN or (relation is Relation.HANDED_OVER and bool(owner.adopt) and not is_shared)
@@ -113,8 +115,9 @@ def prunable(owner: Owner, unnamed: Iterable[Stored], others: Iterable[Stored]) 
             is_deletable(child.obj, owner) or marks.relation(child.obj, owner) is Relation.RESTORED
         ):
             left.append(child)
-    occupied = [child for child in delete if _contains(child.id, (*others, *left))]
-    return [child for child in delete if child not in occupied], [*left, *occupied]
+    occupied = {child.obj.namespace for child in (*others, *left)}
+    left += [child for child in delete if _is_namespace(child.id, occupied)]
+    return [child for child in delete if not _is_namespace(child.id, occupied)], left
 
 
 def deletable_now(obsolete: Iterable[Stored], unwritten: Sequence[Unwritten], *, only_obstacles: bool) -> list[Stored]:
@@ -138,18 +141,16 @@ def _is_taken(error: Exception | None) -> bool:
     return isinstance(error, ApiError) and not error.retriable and bool(_TAKEN.search(error.message))
 
 
-def to_finalize(owner: Owner, children: Sequence[Stored]) -> list[Stored] | None:
+def to_finalize(owner: Owner, children: Sequence[Stored]) -> list[Stored]:
     """Return the children that must be deleted before `owner` is gone. The garbage collector deletes the others.
 
-    Returns None if it has removed the owner references, as it does for ``kubectl delete --cascade=orphan``.
+    These are the children outside its namespace. If there are any, or if a child is a CRD, the workloads and custom
+    objects are included, so that they are deleted in the right order.
     """
     ours = [child for child in children if is_deletable(child.obj, owner)]
-    kept = [child for child in ours if child.retention is Retention.KEEP]
-    to_delete = [child for child in ours if child not in kept and not _contains(child.id, kept)]
-    near = [child for child in to_delete if owner.can_be_referenced(child.obj.namespace)]
-    referenced = [child for child in near if owner.is_referenced_by(child.obj)]
-    if near and not referenced:
-        return None
+    occupied = {child.obj.namespace for child in ours if child.retention is Retention.KEEP}
+    to_delete = [each for each in ours if each.retention is not Retention.KEEP and not _is_namespace(each.id, occupied)]
+    referenced = [child for child in to_delete if owner.is_referenced_by(child.obj)]
     far = [child for child in to_delete if not owner.can_be_referenced(child.obj.namespace)]
     if not far and not any(child.id[:2] == CRD for child in ours):
         return []
@@ -170,5 +171,5 @@ def deletion_order(children: Iterable[Stored], defined: Collection[tuple[str, st
     return [wave for wave in result if wave]
 
 
-def _contains(namespace: ChildId, children: Iterable[Stored]) -> bool:
-    return namespace[:2] == _NAMESPACE and any(child.obj.namespace == namespace.key.name for child in children)
+def _is_namespace(child: ChildId, names: Collection[str]) -> bool:
+    return child[:2] == _NAMESPACE and child.key.name in names

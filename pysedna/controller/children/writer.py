@@ -9,7 +9,8 @@ import logging
 import threading
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any
 
 from informers import (
@@ -23,6 +24,7 @@ from informers import (
     Resource,
     ScopeError,
 )
+from informers.errors import RequestError
 from informers.objects.views import Json
 from pysedna.controller.children import fights, marks, plan
 from pysedna.controller.children.marks import Adopt, ChildId, Owner, Relation
@@ -36,13 +38,14 @@ from pysedna.controller.errors import Cancelled, OwnershipConflict, TemporaryErr
 from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import get_live
 from pysedna.controller.reconcile.guarded_backend import is_held
+from pysedna.controller.reconcile.own_versions import OwnVersions
 from pysedna.controller.reconcile.request_pool import Task
 from pysedna.controller.reconcile.shard import Shard
 from pysedna.controller.util.ownership import add_finalizer, write_checked
 
 _log = logging.getLogger(__name__)
 _WRITES = 8  # for one child, including those that meet a conflict
-_STRAY_SECONDS = 10.0  # between two checks whether a child that is not cached is gone
+_UNWATCHED_SECONDS = 10.0  # between two checks whether a child that is not cached is gone
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,11 +56,12 @@ class Engine:
     adopt: Adopt
     kinds: OwnedKinds
     shard: Shard | None = None
+    own_versions: OwnVersions = field(default_factory=OwnVersions)
 
     @property
     def finalizer(self) -> str:
         """The finalizer of the reconciler."""
-        return f"pysedna.io/{self.name}"
+        return marks.finalizer_of(self.name)
 
 
 class ChildWriter:
@@ -68,8 +72,6 @@ class ChildWriter:
         """Replaced when it is patched."""
         self.delays: list[float] = []
         """The seconds after which there is more to do, such as a write that was put off. No event announces that."""
-        self.check = True
-        """The option of `Context.apply_children`."""
         self.errors: list[Exception] = []
         """What the writes of `with_backoff` have raised in this reconcile."""
         self.memory = memory
@@ -97,8 +99,11 @@ class ChildWriter:
         self.delays += [retries.delay(self.owner, request) for request in refusals]
         return refusals
 
-    def converge(self, wanted: Wanted, outcome: Outcome) -> None:
-        """Write a child until it is as wanted. `outcome` has its state as far as it is known, and is updated."""
+    def converge(self, wanted: Wanted, outcome: Outcome, *, check: bool) -> None:
+        """Write a child until it is as wanted. `outcome` has its state as far as it is known, and is updated.
+
+        :param check: the option of `Context.apply_children`
+        """
         resource, first = self.resource(wanted.kind), True
         if plan.needs_finalizer(self.owner, wanted):
             self.add_finalizer()
@@ -115,14 +120,14 @@ class ChildWriter:
             except (AlreadyExistsError, ConflictError, NotFoundError) as error:
                 if isinstance(error, NotFoundError) and outcome.stored is None:
                     raise  # its namespace does not exist
-                if wanted.edit and not self.check:
+                if wanted.edit and not check:
                     raise Cancelled(f"{wanted.id} has changed since the reconcile read it") from error
                 if wanted.edit:
                     raise  # the edit was made to an older version: the reconcile has to decide again
                 if write.verb == "restored":  # the other controller may be faster than we are
                     self._count(wanted.id, write)
                 was_missing, outcome.stored = outcome.stored is None, get_live(resource, wanted.id.key)
-                if was_missing and outcome.stored is None and not self.check:
+                if was_missing and outcome.stored is None and not check:
                     raise  # not a stale cache: a quota or a webhook answers with a conflict
                 continue
             if (
@@ -151,23 +156,28 @@ class ChildWriter:
         return write_checked(self.resource(kind), child.key, child, write)
 
     def expect_deletion(self, child: Object) -> None:
-        """Make sure that a reconcile follows when a terminating child is gone. A stray gets no label and no event."""
+        """Make sure that a reconcile follows when a terminating child is gone. Without our label, no event comes."""
         if not self._engine.kinds[child.api_version, child.kind].cache.selects(child):
-            self.delays.append(_STRAY_SECONDS)
+            self.delays.append(_UNWATCHED_SECONDS)
 
     def add_finalizer(self) -> None:
         """Keep the owner until the reconciler has cleaned up."""
         finalizer = self._engine.finalizer
         if finalizer not in self.owner.obj.finalizers:
-            self.change_owner(lambda resource, owner: add_finalizer(resource, owner, finalizer))
+            self.change_owner(lambda resource, owner: add_finalizer(resource, owner, finalizer), quietly=True)
 
-    def change_owner(self, write: Callable[[Resource, Object], Object]) -> None:
-        """Call `write` with the owner, and again with a newer state after a conflict. It returns what it has stored."""
+    def change_owner(self, write: Callable[[Resource, Object], Object], *, quietly: bool = False) -> None:
+        """Call `write` with the owner, and again with a newer state after a conflict. It returns what it has stored.
+
+        :param quietly: the event for this write causes no reconcile, which would cut a ``requeue_after`` short. The
+            write must name the resourceVersion
+        """
 
         def checked(current: Object | None) -> Object:
             if current is None or current.uid != known.uid:
                 raise Cancelled("the object has been deleted")
-            return write(resource, current)
+            send = partial(write, resource, current)
+            return self._engine.own_versions.write(current, send) if quietly else send()
 
         with self._lock:
             known, resource = self.owner.obj, self._owners()
@@ -187,7 +197,11 @@ class ChildWriter:
             self._check_takeover(stored, write.takes)
         try:
             return write, self._send(wanted.kind, wanted.id, write)
-        except ApiError as error:
+        except RequestError as error:
+            if error.maybe_applied and stored is None and not self.owner.can_be_referenced(wanted.id.key.namespace):
+                self.memory.unanswered[wanted.id] = wanted.kind
+            if not isinstance(error, ApiError):
+                raise
             if stored is None and not wanted.owns.strict and "failed to create typed patch object" in error.message:
                 write = replace(write, method="create", body=plan.with_version(write.body, {"resourceVersion": ""}))
                 return write, self._send(wanted.kind, wanted.id, write)

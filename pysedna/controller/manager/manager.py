@@ -329,7 +329,7 @@ class Manager:
                 spec, own, cache_of=self._cache, clock=self._clock, verdicts=self._verdicts, shard=shard
             )
             controller = self._add_controller(name, handler, handler, [*handler.watches, *watches], owned, options)
-            handler.status_events.enqueue = controller.enqueue
+            handler.attach(controller)
         self._declarations.add_permits(partial(spec.permits, own))
         return controller
 

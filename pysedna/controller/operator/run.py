@@ -8,23 +8,24 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from informers import AlreadyExistsError, ConflictError, ForbiddenError, InformersError, Object, Resource
-from informers.errors import describe_exception
+from informers import AlreadyExistsError, Client, ConflictError, ForbiddenError, InformersError, Object, Resource
+from informers.errors import RequestError, describe_exception
 from informers.redaction import redact
 from leaderelection import NotLeading
 from pysedna.controller.arguments import expect
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.marks import ChildId
-from pysedna.controller.children.memory import Memory
+from pysedna.controller.children.propagation import Policy
 from pysedna.controller.children.readiness import Readiness
 from pysedna.controller.children.result import first_unready
 from pysedna.controller.children.writer import Engine
 from pysedna.controller.context import Reconciling, context_of
 from pysedna.controller.errors import Cancelled, ControllerError, TemporaryError, TerminalError
 from pysedna.controller.operator import status
+from pysedna.controller.operator.record import Record
 from pysedna.controller.operator.spec import Function, ReconcilerSpec
 from pysedna.controller.operator.status import Report, Verdict
-from pysedna.controller.operator.status_writer import Change, Draft, StatusWriter, is_temporary, status_of
+from pysedna.controller.operator.status_writer import Change, Draft, Reporter, StatusWriter, is_temporary, status_of
 from pysedna.controller.operator.subject import Subject, UndecodableObject
 from pysedna.controller.operator.verdicts import Verdicts
 from pysedna.controller.reconcile import result as results
@@ -40,8 +41,6 @@ class Shared:
     """What the runs of one reconciler have in common.
 
     :param warned: the ignored fields that the log has named
-    :param left: by the uid of an owner, the children that the log has named as left
-    :param refused: by the uid of an object, the logged reason why its status cannot be written
     """
 
     spec: ReconcilerSpec
@@ -49,21 +48,24 @@ class Shared:
     statuses: StatusWriter
     verdicts: Verdicts
     warned: set[str] = field(default_factory=set)
-    left: dict[str, Sequence[ChildId]] = field(default_factory=dict)
-    refused: dict[str, type[Exception]] = field(default_factory=dict)
 
 
 class Run:
     """One call of `reconcile` or `finalize`. Whatever it raises is reported in an event and in the status first."""
 
-    def __init__(self, shared: Shared, obj: Object, memory: Memory, attempt: Attempt) -> None:
-        self.has_deleted_children = False
-        """Whether `finalize` has got as far as that."""
-        self._shared, self._spec, self._attempt = shared, shared.spec, attempt
-        obj = shared.statuses.flush(obj, attempt.client)
-        self._children = ChildSet(shared.engine, obj, memory, attempt)
+    def __init__(self, shared: Shared, obj: Object, record: Record, attempt: Attempt) -> None:
+        self._shared, self._spec, self._record, self._attempt = shared, shared.spec, record, attempt
+        if (change := record.unsaved) is not None:  # the function must see what its last call has done
+            self._store(draft := Draft(obj, obj, change.old, change.old), change, None, attempt.client)
+            obj = draft.current
+        self._children = ChildSet(shared.engine, obj, record, attempt)
         self._subject: Subject | None = None
         self._draft = Draft(obj, obj, stored := status_of(obj), stored)
+
+    @property
+    def policy(self) -> Policy | None:
+        """How the object was deleted, if `finalize` has found that out."""
+        return self._children.pruner.policy
 
     def reconcile(self) -> Result | None:
         """Reconcile an object that is not being deleted."""
@@ -72,32 +74,29 @@ class Run:
             raise TemporaryError(self._redacted("; ".join(map(str, errors))))  # for the log and the metrics
         return result
 
-    def finalize(self, *, orphaning: bool) -> Result | None:
-        """Clean up after an object that is being deleted, and release it. With `orphaning`, its children stay."""
-        return self._reported(lambda: self._finalize(orphaning))
+    def finalize(self, seen: Policy | None) -> Result | None:
+        """Clean up after an object that is being deleted, and release it. `seen` is what its events have proved."""
+        return self._reported(lambda: self._finalize(seen))
 
     def _reconcile(self) -> Result | None:
         self._update_finalizers()
         if self._children.owner.is_deleted:
             raise Cancelled("the object has been deleted")
-        try:
-            result = self._call(self._spec.reconcile)
-        except Exception as error:
-            if error is self._children.error:  # all children were named, so an old one may make room for a new one
-                self._children.prune()
-            raise
-        self._children.prune()
-        self._write_status(self._verdict_on_children())
+        result = self._call_and_prune(self._spec.reconcile)
+        verdict = self._verdict_on_children()
+        self._record.verdict = verdict
+        self._write_status(verdict)
         return self._with_delays(result)
 
-    def _finalize(self, orphaning: bool) -> Result | None:
-        result = None if self._spec.finalize is None else self._call(self._spec.finalize)
-        if result is not None and result.requeue_after is not None:
-            self._write_status(None)
-            return result
+    def _finalize(self, seen: Policy | None) -> Result | None:
         pruner = self._children.pruner
-        if not orphaning:
-            self.has_deleted_children = pruner.finalize(self._children.outcomes.values())
+        pruner.find_policy(seen)
+        result = None if self._spec.finalize is None else self._call_and_prune(self._spec.finalize)
+        if result is not None and result.requeue_after is not None:
+            self._write_status(status.FINALIZING)
+            return self._with_delays(result)
+        pruner.find_policy(seen, self._children.outcomes.values())  # the function may have created a child
+        pruner.finalize(self._children.outcomes.values())
         if pruner.waits_for is not None:
             waiting = Readiness("InProgress", "it has to be gone before the other children are deleted")
             self._write_status(status.not_ready(pruner.waits_for, waiting))
@@ -106,6 +105,16 @@ class Run:
             self._write_status(None)
         self._set_finalizers(held=False)
         return None
+
+    def _call_and_prune(self, function: Function) -> Result | None:
+        try:
+            result = self._call(function)
+        except Exception as error:
+            if error is self._children.error:  # all children were named, so an old one may make room for a new one
+                self._children.prune()
+            raise
+        self._children.prune()
+        return result
 
     def _update_finalizers(self) -> None:
         """Add our finalizer if there is something to finalize. It takes the place of the former ones."""
@@ -127,7 +136,7 @@ class Run:
             return owner if sorted(names) == sorted(owner.finalizers) else write_finalizers(resource, owner, names)
 
         try:
-            self._children.writer.change_owner(write)
+            self._children.writer.change_owner(write, quietly=True)
         except Cancelled:
             if held or self._children.writer.live_owner() is not None:
                 raise
@@ -162,13 +171,19 @@ class Run:
         children = self._children
         if not self._spec.reports_status or (self._subject and self._subject.sets_ready()):
             return None
-        if not children.is_applied:  # Flux would take a new observedGeneration beside the old Ready for success
-            is_outdated = self._spec.owns and status.is_outdated(self._draft.base, self._draft.obj.generation)
-            return status.INCOMPLETE if is_outdated else None
         if unready := first_unready([*children.outcomes.values()]):
             child, state = unready  # the name of a child is no secret, even if a Secret has it as a host name
             return status.not_ready(child, Readiness(state.state, self._redacted(state.message)))
-        return status.ALL_READY if children.is_complete else status.INCOMPLETE
+        if children.is_complete:
+            return status.ALL_READY
+        if not self._spec.owns:
+            return None  # it has no children, so its function has done all its work
+        # The function has returned early. observedGeneration advances, which kstatus takes for success unless Ready
+        # says otherwise. Nothing has disproved an earlier failure, either.
+        if status.has_current_ready_of_function(self._draft.base, self._draft.obj.generation):
+            return None
+        last = self._record.verdict
+        return last if last is not None and last.is_lasting else status.NOT_APPLIED
 
     def _change(self) -> Change:
         return self._draft.change(self._draft.before if self._subject is None else self._subject.status())
@@ -176,7 +191,7 @@ class Run:
     def _save_status(self) -> None:
         draft, after = self._draft, self._subject.status() if self._subject else {}
         change = draft.change(after)
-        self._shared.statuses.write(self._current_draft(), change, None, self._attempt.client)
+        self._store(self._current_draft(), change, None, self._attempt.client)
         draft.base, draft.before = change.new, after
 
     def _update_status(self, update: Callable[[Any], None]) -> bool:
@@ -203,18 +218,27 @@ class Run:
         def report() -> Report:
             if not self._spec.reports_status:
                 return Report(name)
-            revokes = self._shared.verdicts.revokes(draft.obj, name, verdict)
             combined = self._shared.verdicts.combine(draft.current, name, verdict)
             has_failed = verdict is not None and verdict.is_failure
             sets_ready = not has_failed and self._subject is not None and self._subject.sets_ready()
-            return Report(name, None if sets_ready else combined, left, revokes)
+            return Report(name, None if sets_ready else combined, left)
 
         if left is not None:
             self._warn_of_remaining_children(left)
         client = self._attempt.client_for(_STATUS_SECONDS)
-        self._shared.statuses.write(draft, change or self._change(), report, client)
+        self._store(draft, change or self._change(), report, client)
         if change is None:
-            self._shared.refused.pop(draft.obj.uid, None)
+            self._record.status_error = None
+
+    def _store(self, draft: Draft, change: Change, report: Reporter | None, client: Client) -> None:
+        """Write the status. If the server fails, the next reconcile stores `change` first, so no step runs twice."""
+        self._record.unsaved = None
+        try:
+            self._shared.statuses.write(draft, change, report, client)
+        except RequestError as error:
+            if is_temporary(error) and change.old != change.new:
+                self._record.unsaved = change
+            raise
 
     def _current_draft(self) -> Draft:
         """Return the draft, with the version of the object that a write of its metadata has returned."""
@@ -223,15 +247,9 @@ class Run:
         return self._draft
 
     def _warn_of_remaining_children(self, left: Sequence[ChildId]) -> None:
-        obj = self._draft.obj
-        if (
-            self._shared.left.pop(obj.uid, ()) != left
-            and left
-            and status.describe_left(left) not in str(status_of(obj))
-        ):
+        if left and left != self._record.left and status.describe_left(left) not in str(status_of(self._draft.obj)):
             self._children.writer.warn(status.CHILDREN_LEFT, status.describe_left(left))
-        if left:
-            self._shared.left[obj.uid] = left
+        self._record.left = left
 
     def _reported(self, step: Callable[[], Result | None]) -> Result | None:
         try:
@@ -251,6 +269,8 @@ class Run:
         message = self._redacted(str(error) if isinstance(error, ControllerError) else describe_exception(error))
         failure = Verdict(status.DECODE_FAILED if isinstance(error, UndecodableObject) else reason, message)
         self._attempt.recorder.event(obj, "Warning", *failure)
+        if not is_temporary(error):
+            self._record.verdict = failure
         refusal = self._try(lambda: self._write_status(failure))
         if refusal is not None and not is_temporary(refusal):
             base = self._draft.base  # the function's status may be what is wrong
@@ -260,15 +280,14 @@ class Run:
 
     def _save_changes(self) -> None:
         if (change := self._change()).old != change.new:
-            self._shared.statuses.write(self._current_draft(), change, None, self._attempt.client_for(_STATUS_SECONDS))
+            self._store(self._current_draft(), change, None, self._attempt.client_for(_STATUS_SECONDS))
 
     def _try(self, write: Callable[[], None]) -> Exception | None:
         try:
             write()
         except (InformersError, ControllerError, NotLeading, TypeError) as refusal:
-            uid, refused = self._draft.obj.uid, self._shared.refused
-            level = logging.DEBUG if refused.get(uid) is type(refusal) else logging.WARNING
-            refused[uid] = type(refusal)
+            level = logging.DEBUG if self._record.status_error is type(refusal) else logging.WARNING
+            self._record.status_error = type(refusal)
             self._attempt.log.log(level, "cannot write the status: %s", self._redacted(str(refusal)))
             return refusal
         return None

@@ -13,7 +13,7 @@ from informers import ObjectKey
 from informers.objects.models import Kind, kind_of
 from pysedna.controller.arguments import expect, is_collection
 from pysedna.controller.children.jobs import JOB
-from pysedna.controller.children.marks import Adopt
+from pysedna.controller.children.marks import Adopt, finalizer_of
 from pysedna.controller.children.order import CRD
 from pysedna.controller.context import Context
 from pysedna.controller.operator.subject import has_status, is_custom
@@ -63,6 +63,11 @@ class ReconcilerSpec:
     def reports_status(self) -> bool:
         """Whether the library adds to the status. That of a built-in kind belongs to its own controller."""
         return self.report_status and is_custom(self.kind) and has_status(self.kind)
+
+    @property
+    def finalizers(self) -> set[str]:
+        """The finalizers that this reconciler removes."""
+        return {finalizer_of(self.name), *self.former_finalizers}
 
     def permits(self, options: CacheOptions, resources: Resources) -> Iterator[Permit]:
         """Yield what the writes of the library need. `options` select the reconciled objects."""

@@ -7,18 +7,18 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from informers.objects.views import Json
-from pysedna.controller.children.marks import ChildId
+from pysedna.controller.children.marks import ChildId, name_some
 from pysedna.controller.children.readiness import Readiness
 
 READY, CHILDREN_LEFT = "Ready", "ChildrenLeft"
 RECONCILE_FAILED, FINALIZE_FAILED, DECODE_FAILED = _FAILURES = ("ReconcileFailed", "FinalizeFailed", "DecodeFailed")
 _CHILD_FAILED, _CHILD_NOT_READY, _CHILDREN_READY = "ChildFailed", "ChildNotReady", "ChildrenReady"
-_REASONS = (*_FAILURES, _CHILD_FAILED, _CHILD_NOT_READY, _CHILDREN_READY)  # the worst first
+_FINALIZING, _NOT_APPLIED = "Finalizing", "NotApplied"
+_REASONS = (*_FAILURES, _CHILD_FAILED, _CHILD_NOT_READY, _FINALIZING, _NOT_APPLIED, _CHILDREN_READY)  # the worst first
 CONDITIONS, GENERATION, CONDITION_GENERATION = "conditions", "observedGeneration", "conditions.observedGeneration"
 VERDICTS = "its own conditions"  # Ready and ChildrenLeft, as opposed to the dates of the others
 REPORTED_FIELDS = frozenset({CONDITIONS, GENERATION, CONDITION_GENERATION, VERDICTS})
 MESSAGE_LIMIT = 1024
-_NAMED = 5  # children in a message
 
 
 class Verdict(NamedTuple):
@@ -32,9 +32,15 @@ class Verdict(NamedTuple):
         """Whether it reports an exception."""
         return self.reason in _FAILURES
 
+    @property
+    def is_lasting(self) -> bool:
+        """Whether it reports a failure that only a reconcile which applies the children can disprove."""
+        return self.reason in (RECONCILE_FAILED, _CHILD_FAILED)
+
 
 ALL_READY = Verdict(_CHILDREN_READY)
-INCOMPLETE = Verdict(_CHILD_NOT_READY, "the reconcile has not reached a call of apply_children without prune=False")
+NOT_APPLIED = Verdict(_NOT_APPLIED, "the operator is waiting, and has not applied all resources of this object")
+FINALIZING = Verdict(_FINALIZING, "the operator is cleaning up before this object is deleted")
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,13 +49,11 @@ class Report:
 
     :param ready: None leaves the condition as it is, unless it reports an earlier failure
     :param left: the children that are no longer named but stay; None if that is not known
-    :param revokes: it replaces an earlier verdict, which the server may have although the cache does not show it
     """
 
     reconciler: str
     ready: Verdict | None = None
     left: Sequence[ChildId] | None = None
-    revokes: bool = False
 
 
 def not_ready(child: ChildId, state: Readiness) -> Verdict:
@@ -65,8 +69,7 @@ def worst(verdicts: Iterable[Verdict]) -> Verdict | None:
 
 def describe_left(children: Sequence[ChildId]) -> str:
     """Return the message about children that are left."""
-    more = f" and {len(children) - _NAMED} more" if len(children) > _NAMED else ""
-    return f"no longer named, but not deleted: {', '.join(map(str, children[:_NAMED]))}{more}"
+    return f"no longer named, but not deleted: {name_some(children)}"
 
 
 def with_report(
@@ -74,7 +77,7 @@ def with_report(
 ) -> Json:
     """Return `status` with the report. `stored` is on the server, and the kind has `fields` of `REPORTED_FIELDS`.
 
-    Conditions are never reordered. If a type occurs twice they are a history, which has no room for the report.
+    Conditions are never reordered. Some kinds append conditions as a log. If a type repeats, Ready is not added.
     """
     result = status | ({GENERATION: generation} if GENERATION in fields else {})
     conditions, previous = _conditions(status), _conditions(stored)
@@ -105,21 +108,22 @@ def is_ours(ready: Json | None) -> bool:
     return ready is not None and ready.get("reason") in _REASONS
 
 
-def is_outdated(status: Json, generation: int) -> bool:
-    """Whether `status` says that the children of an earlier generation are ready."""
-    ready = ready_of(status) or {}
-    return ready.get("reason") == _CHILDREN_READY and ready.get(GENERATION, generation) != generation
+def verdict_of(status: Json) -> Verdict | None:
+    """Return the verdict in a stored status; None if the library has not written its condition Ready."""
+    ready = ready_of(status)
+    return Verdict(ready["reason"], str(ready.get("message", ""))) if ready is not None and is_ours(ready) else None
+
+
+def has_current_ready_of_function(status: Json, generation: int) -> bool:
+    """Whether a function has set Ready, and it may stay: it is not true, or is about this generation."""
+    if (ready := ready_of(status)) is None or is_ours(ready):
+        return False
+    return ready.get("status") != "True" or ready.get(GENERATION, status.get(GENERATION)) == generation
 
 
 def only_replaces_verdict(old: Json, new: Json) -> bool:
-    """Whether `new` differs from `old` only in that another writer has replaced our verdict, or removed our failure."""
-    before, after = ready_of(old), ready_of(new)
-    if (
-        before is None
-        or not is_ours(before)
-        or before == after
-        or (after is None and before["reason"] not in _FAILURES)
-    ):
+    """Whether `new` differs from `old` only in that another writer has replaced or removed our verdict."""
+    if not is_ours(ready_of(old)) or ready_of(old) == ready_of(new):
         return False
     rest = [
         status | {CONDITIONS: [c for c in _conditions(status) or () if c["type"] != READY]} for status in (old, new)
@@ -138,7 +142,8 @@ def _conditions(status: Json) -> list[Json] | None:
 
 def _with_ready(conditions: list[Json], stored: Json | None, verdict: Verdict | None) -> list[Json]:
     if verdict is not None:
-        return _with(conditions, {"type": READY, "status": str(verdict == ALL_READY), **verdict._asdict()})
+        value = "Unknown" if verdict == NOT_APPLIED else str(verdict == ALL_READY)
+        return _with(conditions, {"type": READY, "status": value, **verdict._asdict()})
     return [condition for condition in conditions if condition != stored or condition.get("reason") not in _FAILURES]
 
 

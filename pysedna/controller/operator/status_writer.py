@@ -11,15 +11,15 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from informers import Client, ConflictError, Event, InvalidError, NotFoundError, Object, Resource
+from informers import Client, ConflictError, InvalidError, NotFoundError, Object, Resource
 from informers.errors import RequestError
 from informers.objects.timestamps import rfc3339
 from informers.objects.views import Json
 from pysedna.controller.errors import TerminalError
 from pysedna.controller.operator import status
 from pysedna.controller.operator.status import Report
-from pysedna.controller.operator.status_events import StatusEvents
 from pysedna.controller.reconcile.caches import get_live
+from pysedna.controller.reconcile.own_versions import OwnVersions
 from pysedna.controller.reconcile.shard import Shard
 from pysedna.controller.util.changes import merge_patch, rebase, with_changes
 
@@ -79,57 +79,23 @@ def is_temporary(error: Exception) -> bool:
 class StatusWriter:
     """Writes the statuses for one reconciler. `fields` are those of `status.REPORTED_FIELDS` that it reports."""
 
-    def __init__(self, name: str, fields: Collection[str], *, custom: bool, shard: Shard | None) -> None:
+    def __init__(
+        self, name: str, fields: Collection[str], versions: OwnVersions, *, custom: bool, shard: Shard | None
+    ) -> None:
         self.fields = frozenset(fields)
         """Loses the fields that the schema turns out not to allow."""
         self._name, self._custom, self._shard = name, custom, shard
-        self.events = StatusEvents()
-        self._unsaved: dict[str, Change] = {}  # by uid, after the server has failed
-
-    def should_reconcile(self, event: Event) -> bool:
-        """A predicate that drops the changes of a status that would start an endless loop.
-
-        Those are our own write, whose message may have a time in it, and another reconciler's answer to our verdict.
-        """
-        old, new = event.old, event.new
-        if old is None or new is None:
-            return True
-        is_answer = bool(self.fields) and _only_reports(old, new)
-        if self.events.absorb(old, new, hold=not is_answer) or is_answer:
-            return _without_status(old) != _without_status(new)
-        return True
-
-    def forget(self, obj: Object) -> None:
-        """Drop what is remembered of an object that is gone."""
-        self._unsaved.pop(obj.uid, None)
-        self.events.forget(obj.key)
-
-    def flush(self, obj: Object, client: Client) -> Object:
-        """Store the changes of an earlier reconcile that the server did not take, and return the object with them."""
-        if (change := self._unsaved.pop(obj.uid, None)) is None:
-            return obj
-        draft = Draft(obj, obj, change.old, change.old)
-        self.write(draft, change, None, client)
-        return draft.current
+        self._versions = versions
 
     def write(self, draft: Draft, change: Change, report: Reporter | None, client: Client) -> None:
         """Store `change` and `report`. If the schema refuses the report, the change is stored without it."""
         resource = client.resource(draft.obj.api_version, draft.obj.kind)
-        try:
-            self._write_accepted_fields(resource, draft, change, report)
-        except RequestError as error:
-            if is_temporary(error) and change.old != change.new:
-                self._unsaved[draft.obj.uid] = change
-            raise
-        self._unsaved.pop(draft.obj.uid, None)
-
-    def _write_accepted_fields(self, resource: Resource, draft: Draft, change: Change, report: Reporter | None) -> None:
         fields = self.fields
         try:
             self._write(resource, draft, change, report, fields)
         except InvalidError as error:
             if missing := _required_but_empty(error, draft.before, change.new):
-                self._write_accepted_fields(resource, draft, Change(change.old, change.new | missing), report)
+                self.write(draft, Change(change.old, change.new | missing), report, client)
             elif not fields:
                 raise
             elif not (
@@ -188,15 +154,13 @@ class StatusWriter:
             stored = status_of(current)
             latest = report and report()
             wanted = _wanted(draft, stored, change, latest, fields, has_subresource=subresource is not None)
-            # The event for a verdict causes no reconcile, so an empty patch has to find out if `stored` is out of date.
-            is_in_doubt = latest is not None and latest.revokes and {status.CONDITIONS, status.VERDICTS} <= {*fields}
-            if wanted == stored and not is_in_doubt:
+            if wanted == stored:
                 return
             version = {"resourceVersion": current.resource_version} if attempt < _CHECKED_WRITES else {}
             patch = {"metadata": {"uid": current.uid, **version}} | merge_patch({"status": stored}, {"status": wanted})
             send = partial(resource.patch, current.key, patch, subresource=subresource, field_manager=self._name)
             try:
-                draft.current = self.events.write(current, send) if version else send()
+                draft.current = self._versions.write(current, send) if version else send()
                 self._drop_pruned_fields(wanted, draft.current)
                 if status.is_ours(status.ready_of(wanted)):
                     self._withdraw_unrecognizable(resource, draft)
@@ -210,7 +174,7 @@ class StatusWriter:
             draft.current = live
 
     def _withdraw_unrecognizable(self, resource: Resource, draft: Draft) -> None:
-        """Remove our condition Ready if it has lost its reason: it would pass for the function's, and never change."""
+        """We recognize our Ready by its reason. If the CRD prunes that, we could never update it again: remove it."""
         stored = status_of(draft.current)
         if (ready := status.ready_of(stored)) is not None and "reason" not in ready:
             self._give_up({status.VERDICTS}, "conditions have no field reason")
@@ -236,7 +200,7 @@ def _wanted(
         return dated(fields=fields, generation=draft.obj.generation)
     # Each write of the status is a new generation then, and would outdate the conditions of other writers.
     fields -= {status.CONDITION_GENERATION}
-    if _without_status(draft.current) | {"metadata": None} != _without_status(draft.obj) | {"metadata": None}:
+    if _content(draft.current) != _content(draft.obj):
         return dated(fields=fields, generation=draft.obj.generation)
     wanted = dated(fields=fields, generation=draft.current.generation)
     return wanted if wanted == stored else dated(fields=fields, generation=draft.current.generation + 1)
@@ -253,23 +217,11 @@ def _required_but_empty(error: InvalidError, model: Json, sent: Json) -> Json:
     return {name: model[name] for name in names - sent.keys() if model.get(name) in ([], {})}
 
 
-def _only_reports(old: Object, new: Object) -> bool:
-    """Whether another reconciler has only added its report. Without the subresource, that is a new generation."""
-    before, after = status_of(old), status_of(new)
-    if old.generation != new.generation:
-        before[status.GENERATION] = after[status.GENERATION] = None
-        if before == after:
-            return True
-    return status.only_replaces_verdict(before, after)
-
-
 def _has_generation(conditions: object) -> bool:
     return isinstance(conditions, Collection) and any(
         isinstance(c, Mapping) and status.GENERATION in c for c in conditions
     )
 
 
-def _without_status(obj: Object) -> Json:
-    data = obj.to_dict()
-    unstable = {"resourceVersion": None, "managedFields": None, "generation": None}
-    return data | {"status": None, "metadata": data["metadata"] | unstable}
+def _content(obj: Object) -> Json:
+    return obj.to_dict() | {"status": None, "metadata": None}

@@ -19,27 +19,19 @@ class Verdicts:
         self._verdicts: dict[str, dict[str, Verdict]] = {}  # by uid and reconciler
 
     def combine(self, obj: Object, reconciler: str, verdict: Verdict | None) -> Verdict | None:
-        """Note the verdict of a reconciler, and return the one to report: its own failure, or else the worst."""
+        """Note the verdict of a reconciler, and return the one to report: the worst of all."""
         if verdict is None:
-            self.forget(obj, reconciler)
+            self.forget(obj.uid, reconciler)
         with self._lock:
             if verdict is not None:
                 self._verdicts.setdefault(obj.uid, {})[reconciler] = verdict
-            if verdict is not None and verdict.is_failure:
-                return verdict
             verdicts = self._verdicts.get(obj.uid, {})
             return worst(each for name, each in verdicts.items() if name == reconciler or self.selects[name](obj))
 
-    def revokes(self, obj: Object, reconciler: str, verdict: Verdict | None) -> bool:
-        """Whether `verdict` replaces the last one of a reconciler. None only replaces a failure."""
-        with self._lock:
-            last = self._verdicts.get(obj.uid, {}).get(reconciler)
-        return last is not None and (last.is_failure if verdict is None else last != verdict)
-
-    def forget(self, obj: Object, reconciler: str) -> None:
+    def forget(self, uid: str, reconciler: str) -> None:
         """Drop the verdict of a reconciler."""
         with self._lock:
-            verdicts = self._verdicts.get(obj.uid, {})
+            verdicts = self._verdicts.get(uid, {})
             verdicts.pop(reconciler, None)
             if not verdicts:
-                self._verdicts.pop(obj.uid, None)
+                self._verdicts.pop(uid, None)

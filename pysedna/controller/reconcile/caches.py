@@ -21,8 +21,6 @@ from pysedna.controller.reconcile.watches import CacheOptions
 if TYPE_CHECKING:
     from informers import Client, Resource
 
-_PAGE_SIZE = 500
-
 
 @dataclass(frozen=True)
 class Cache:
@@ -164,25 +162,3 @@ def get_live(resource: Resource, key: ObjectKey) -> Object | None:
         return resource.get(key)
     except NotFoundError:
         return None
-
-
-def list_metadata(client: Client, cache: Cache, labels: str) -> Iterator[Object]:
-    """Ask the server for the metadata of the objects that `cache` would have if its label selector were `labels`.
-
-    Only the namespaces that it has synced are listed.
-    """
-    if cache.is_absent():
-        return
-    resource = client.resource(cache.kind)
-    watched = cache.informer.namespaces if resource.info().namespaced else ()
-    names: Sequence[str | None] = watched or [None]
-    fields = cache.options.fields  # RBAC may allow only the name in it
-    for name in filter(cache.informer.has_synced, names):
-        source = resource.list_watch(
-            namespace=name, label_selector=labels, field_selector=fields, managed_fields=True, metadata_only=True
-        )
-        page = source.list(limit=_PAGE_SIZE)
-        yield from page.items
-        while page.continue_:
-            page = source.list(limit=_PAGE_SIZE, continue_=page.continue_)
-            yield from page.items

@@ -1,4 +1,4 @@
-"""`StatusEvents`: tells the events for a reconciler's own writes of a status from those for the writes of others.
+"""`OwnVersions`: tells the events for a reconciler's own writes of its object from those for the writes of others.
 
 Only the response to a write says which version is ours, and the event may arrive first. It is held back until then.
 """
@@ -15,7 +15,7 @@ from informers import Object, ObjectKey
 _AWAITED_EVENTS = 64  # per object; a new list skips events, so some never come
 
 
-class StatusEvents:
+class OwnVersions:
     """Thread-safe, with one write at a time for each key."""
 
     def __init__(self) -> None:
@@ -42,14 +42,11 @@ class StatusEvents:
                 self.enqueue(key)
         return written
 
-    def absorb(self, old: Object, new: Object, *, hold: bool) -> bool:
-        """Return whether an update needs no reconcile for now: it is for our own writes, or is held back.
-
-        :param hold: whether it would need one if it were another client's
-        """
+    def absorb(self, old: Object, new: Object) -> bool:
+        """Return whether an update needs no reconcile for now: it is for our own writes, or is held back."""
         versions = old.resource_version, new.resource_version
         with self._lock:
-            if hold and old.key in self._held:
+            if old.key in self._held:
                 self._held[old.key].append(versions)
                 return True
             return self._take(old.key, *versions)

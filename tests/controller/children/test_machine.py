@@ -112,6 +112,7 @@ class Cluster(RuleBasedStateMachine):
         self.origins: dict[str, Origin] = {}  # by uid
         self.endings: dict[str, str] = {}  # how each App was deleted, by uid
         self.excused: set[str] = set()  # Apps whose edited children have passed to another one
+        self.doubtful: set[str] = set()  # Apps whose deletion a process has not seen, and whose children do not tell
         self.saved: list[tuple[Json, Origin | None]] = []
         self.restoring: list[Callable[[], None]] = []
         self.actor: Program | str = "user"
@@ -151,9 +152,6 @@ class Cluster(RuleBasedStateMachine):
     @rule(index=indexes, how=st.sampled_from(["Orphan", "Orphan", "Background", "Foreground"]))
     def delete(self, index: int, how: Any) -> None:
         for app in self.pick(index, apps=True):
-            children = [child for child in self.objects.values() if self.is_child(child, app)]
-            if how == "Orphan" and not any(owners_of(child) for child in children if key_of(child).name != "a-report"):
-                how = "Background"  # nothing would show an operator that was down how the App was deleted
             self.endings[uid_of(app)] = how
             self.resource(APP).delete(key_of(app), propagation=how)
             self.collect_garbage()
@@ -267,7 +265,9 @@ class Cluster(RuleBasedStateMachine):
                     idle = False
             if idle:
                 due = min((process.next_due() for process in self.processes.values()), default=math.inf)
-                if due == math.inf:
+                # Two programs that disagree on Ready go on correcting it, with minutes in between.
+                is_disputed = len(self.programs) > 1 and not any(each.errors for each in self.processes.values())
+                if due == math.inf or (is_disputed and due > self.clock.now() + 200):
                     return self.judge_rest()
                 self.clock.advance(max(0.0, due - self.clock.now()) + 0.001)
         raise AssertionError(f"no rest: {[process.errors for process in self.processes.values()]}")
@@ -369,6 +369,7 @@ class Cluster(RuleBasedStateMachine):
         app, program = self.objects.get(origin.owner), self.programs[origin.program]
         if app is None:
             stays = origin.part == "kept" or self.endings[origin.owner] in ("Orphan", "lost")
+            stays |= origin.owner in self.doubtful
             self.expect(stays, child, "has outlived its owner")
         elif origin.part in NOT_PRUNED:
             is_left = str(origin.key) in conditions_of(app).get("ChildrenLeft", {}).get("message", "")
@@ -422,6 +423,10 @@ class Cluster(RuleBasedStateMachine):
     def start(self, program: Program) -> None:
         if program.name in self.processes:
             self.processes[program.name].close()
+        for app in filter(is_deleted, self.objects.values()):
+            children = [child for child in self.objects.values() if self.is_child(child, app)]
+            if not any(owners_of(child) for child in children if self.origins[uid_of(child)].program == program.name):
+                self.doubtful.add(uid_of(app))
         scenario, connection = replace(self.scenario, setup=program.setup), Connection(self.world.server, self.write)
         self.programs[program.name] = program
         self.processes[program.name] = Process(scenario, connection, self.clock, one_by_one, program.name)

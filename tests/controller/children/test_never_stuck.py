@@ -292,12 +292,3 @@ def test_an_owner_with_finalize_can_be_deleted(app: App, propagation: Any) -> No
         assert not app.get(MAP).owner_references
     else:
         eventually(lambda: app.get(MAP) is None)
-
-
-def test_a_new_spec_is_not_ready_until_its_children_have_been_applied(app: App) -> None:
-    app.apply([child(MAP)])
-    app.reconcile(lambda *_: None, MAP)
-    assert condition(app.get())["status"] == "True"
-    app.edit(app.kind, {"spec": {"paused": True}})
-    app.reconcile(lambda *_: None, MAP)
-    assert condition(app.get())["status"] == "False"

@@ -103,11 +103,11 @@ def test_an_owner_waits_for_a_refused_deletion_even_if_finalize_does_not_check()
     app, role = App(client), child(("rbac.authorization.k8s.io/v1", "ClusterRole"))
 
     def apply(obj: Json, context: Context) -> None:
-        context.apply_children([role], check=False)
+        context.apply_children([role, child(MAP)], check=False)
 
-    app.reconcile(apply, (role["apiVersion"], role["kind"]), finalize=apply)
+    app.reconcile(apply, (role["apiVersion"], role["kind"]), MAP, finalize=apply)
     client.resource(APP).delete(app.key)
     client.fail_next("delete", "ClusterRole", ForbiddenError("no"))
     with pytest.raises(ForbiddenError):
-        app.reconcile(apply, (role["apiVersion"], role["kind"]), finalize=apply)
+        app.reconcile(apply, (role["apiVersion"], role["kind"]), MAP, finalize=apply)
     assert app.get().finalizers

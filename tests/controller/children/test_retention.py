@@ -9,7 +9,7 @@ import pytest
 from informers import Object, ObjectKey
 from pysedna.controller import Owns
 from pysedna.controller.children import retention
-from pysedna.controller.children.marks import ChildId, Owner
+from pysedna.controller.children.marks import CONTROLLER, ChildId, Owner
 from pysedna.controller.children.retention import KEEP, Retention, Stored, Unwritten
 from pysedna.controller.children.wanted import wanted
 from tests.controller.builders import make_object
@@ -26,6 +26,7 @@ def child(kind: tuple[str, str], key: str, *, keep: bool = False, referenced: bo
     marks = OWNER.annotations(ChildId(kind[0].rpartition("/")[0], kind[1], identity))
     reference = {"apiVersion": "v1", "kind": "App", "name": "app", "uid": OWNER.obj.uid}
     metadata = {"annotations": marks | ({KEEP: "true"} if keep else {}), "ownerReferences": [reference] * referenced}
+    metadata["labels"] = {CONTROLLER: OWNER.reconciler}
     obj = make_object(name, namespace=namespace, apiVersion=kind[0], kind=kind[1], metadata=metadata)
     return Stored(obj, Owns(kind, **options))
 
@@ -86,13 +87,12 @@ FAR = child(MAP, "far/a")
         pytest.param([NEAR, WEB], [], id="left to the garbage collector"),
         pytest.param([NEAR, WEB, FAR], [FAR, WEB], id="workloads end before what they use"),
         pytest.param([WEB, child(CRD, "a")], [WEB], id="a CRD is kept"),
-        pytest.param([child(MAP, "ns/a"), FAR], None, id="orphaned"),
-        pytest.param([child(MAP, "ns/a", keep=True), FAR], [FAR], id="a kept child is no sign of orphaning"),
+        pytest.param([child(MAP, "ns/a", keep=True), FAR], [FAR], id="a kept child stays"),
         pytest.param([child(NAMESPACE, "far"), child(MAP, "far/a", keep=True)], [], id="namespace with a kept child"),
     ],
 )
 def test_the_finalizer_deletes_what_the_garbage_collector_cannot(
-    children: list[Stored], expected: list[Stored] | None
+    children: list[Stored], expected: list[Stored]
 ) -> None:
     assert retention.to_finalize(OWNER, children) == expected
 

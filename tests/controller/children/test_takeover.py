@@ -245,14 +245,13 @@ def test_an_object_in_another_namespace_is_handed_over_with_an_annotation(site: 
     before = elsewhere.create(child(MAP, data={"old": "1", "new": "1"}))
     children = [child(MAP, {"namespace": elsewhere.namespace}, data={"new": "2"})]
     owns = [Owns(MAP, namespaces=ALL_NAMESPACES)]
-    with pytest.raises(OwnershipConflict, match=f"with the annotation pysedna.io/owner={site.namespace}/a$"):
+    with pytest.raises(OwnershipConflict, match=f"with the annotation pysedna.io/owner={site.namespace}/a\\. "):
         site.apply(children, owns)
     elsewhere.patch(MAP, {"annotations": {"pysedna.io/owner": f"{site.namespace}/a"}})
     site.apply(children, owns)
     after = elsewhere.get(MAP)
     assert (after.uid, after["data"], owners_of(after)) == (before.uid, {"new": "2"}, [])
-    site.delete(APP)
-    site.apply(children, owns)
+    site.apply([], owns)
     assert not elsewhere.has(MAP)
 
 

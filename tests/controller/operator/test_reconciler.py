@@ -25,7 +25,7 @@ from pysedna.controller import (
     crd,
 )
 from pysedna.controller.children import fights
-from pysedna.controller.operator.reconciler import ObjectReconciler
+from pysedna.controller.operator.object_events import ObjectEvents
 from pysedna.testing import Cluster
 from tests.support.managers import RunningManager
 from tests.support.waiting import TIMEOUT, eventually
@@ -281,9 +281,7 @@ def test_children_without_an_owner_reference_are_removed_by_the_finalizer(world:
 
     world.status()
     assert [obj.owner_references for obj in found()] == [(), ()]
-    world.stop()
     world.resource(APP).delete(f"{name}/a")
-    world.start(applying(lambda size: children), ROLE, Owns(MAP, namespaces=["default"]))
     eventually(lambda: not world.names(APP))
     assert not found()
 
@@ -302,7 +300,7 @@ def test_an_object_stays_until_its_async_finalize_is_done(world: World) -> None:
     assert world.status()["size"] == 1
     world.resource(APP).delete(f"{world.namespace}/a")
     assert world.status()["conditions"][0]["reason"] == "FinalizeFailed"
-    assert not world.resize(2)["conditions"]
+    assert world.resize(2)["conditions"][0]["reason"] == "Finalizing"
     world.patch(APP, {"spec": {"size": 3}})
     eventually(lambda: not world.names(APP))
 
@@ -467,34 +465,6 @@ def test_the_values_of_secrets_are_not_logged_with_a_failure(world: World, caplo
     assert value not in caplog.text + world.controller.status().last_error
 
 
-def test_a_child_that_lost_its_label_is_deleted_when_it_is_no_longer_named(world: World) -> None:
-    def reconcile(app: App, context: Context) -> None:
-        if app.spec.size != 2:
-            context.apply_children([child(MAP, name) for name in ("a", "released") if app.spec.size == 1])
-
-    world.start(reconcile, MAP)
-    world.status()
-    world.resize(2)
-    unmarked = dict.fromkeys(["labels", "annotations", "ownerReferences"])
-    world.resource(MAP).patch(f"{world.namespace}/released", {"metadata": unmarked})
-    world.patch(MAP, {"metadata": {"labels": None}})
-    eventually(lambda: not world.controller.caches[1].informer.lister.list())
-    world.resize(3)
-    eventually(lambda: world.names(MAP) == {"released"})
-
-
-def test_a_child_that_lost_its_label_while_the_operator_was_down_is_deleted(world: World) -> None:
-    reconcile = applying(lambda size: [child(MAP)] * size)
-    world.start(reconcile, MAP)
-    world.status()
-    world.stop()
-    world.create(MAP, "copy", {"annotations": world.patch(MAP, {"metadata": {"labels": None}}).annotations})
-    world.patch(APP, {"spec": {"size": 0}})
-    world.start(reconcile, MAP)
-    world.status()
-    assert world.names(MAP) == {"copy"}
-
-
 @pytest.mark.parametrize("down", [False, True])
 def test_orphaning_keeps_the_children_without_an_owner_reference(world: World, down: bool) -> None:
     def finalize(app: App, context: Context) -> Result | None:
@@ -517,13 +487,13 @@ def test_orphaning_keeps_the_children_without_an_owner_reference(world: World, d
 def test_orphaning_keeps_the_children_when_the_cache_is_ahead_of_the_events(
     world: World, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    resume, observe = threading.Event(), ObjectReconciler._observe
+    resume, observe = threading.Event(), ObjectEvents.observe
 
-    def observe_late(reconciler: ObjectReconciler, event: Event) -> None:
+    def observe_late(events: ObjectEvents, event: Event) -> None:
         assert event.object.deletion_timestamp is None or resume.wait(TIMEOUT)
-        observe(reconciler, event)
+        observe(events, event)
 
-    monkeypatch.setattr(ObjectReconciler, "_observe", observe_late)
+    monkeypatch.setattr(ObjectEvents, "observe", observe_late)
     world.start(applying(lambda size: [child(ROLE, world.namespace)]), ROLE)
     world.status()
     key, cached = ObjectKey(world.namespace, "a"), world.controller.caches[0].informer.lister

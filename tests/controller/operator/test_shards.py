@@ -257,14 +257,14 @@ def test_a_child_in_another_namespace_that_is_created_after_another_shard_has_fi
 
 
 def test_an_object_that_moves_while_it_is_deleted_is_finalized_with_its_children(world: World) -> None:
-    world.create("a", "other/far")
+    world.create("a", "other/far", "near")
     world.start("shard=a", "shard=b")
     world.wait_for("shard=a")
     world.stop("shard=a")
     world.apps.delete(KEY)
     world.move("b")
     eventually(lambda: not world.client.stored(*APP))
-    assert (world.children(), world.finalized) == ({}, {"shard=b"})
+    assert ("far" in world.children(), world.finalized) == (False, {"shard=b"})
 
 
 def test_an_object_that_no_shard_selects_keeps_its_children_until_one_does(world: World) -> None:

@@ -22,11 +22,9 @@ from tests.controller.children.apps import (
     condition,
     definition,
     naming,
-    new_kind,
     workload,
 )
 from tests.controller.children.program import Programs
-from tests.support.waiting import eventually
 
 
 @pytest.fixture
@@ -64,6 +62,7 @@ def test_a_failure_is_withdrawn_although_the_cache_does_not_show_it_yet(
     programs.settle(1)
     programs.lag.clear()
     programs.settle()
+    programs.settle(1)
     assert (condition(app.get()) or {}).get("reason") == (before or {}).get("reason")
 
 
@@ -91,22 +90,15 @@ def test_a_terminating_child_without_the_label_is_replaced_when_it_is_gone(app: 
     assert app.get(MAP) is not None
 
 
-def test_an_owner_is_released_when_a_terminating_child_without_the_label_is_gone() -> None:
-    crd = definition(kind := new_kind())
-    with Programs(FakeClient(kinds=[definition()])) as programs:
-        app = App(programs.client)
-        owns = [DEPLOYMENT, kind, (crd["apiVersion"], crd["kind"])]
-        reconcile = naming([child(kind), workload(), crd])
-        eventually(lambda: app.reconcile(reconcile, *owns, name="apps") or app.get(kind))
-        programs.start(APP, reconcile, owns=owns, name="apps")
-        programs.settle()
-        app.edit(kind, {"metadata": {"labels": {CONTROLLER: None}, "finalizers": ["example.com/wait"]}})
-        programs.client.resource(APP).delete(app.key)
-        programs.settle()
-        assert "has to be gone" in condition(app.get())["message"]
-        app.edit(kind, {"metadata": {"finalizers": None}})
-        programs.settle(60)
-        assert app.get() is None
+def test_a_ready_that_another_client_has_written_is_corrected_later_each_time(app: App, programs: Programs) -> None:
+    programs.start(APP, naming([workload()]), owns=[DEPLOYMENT], predicates=[generation_changed])
+    programs.settle()
+    for delay in (1, 2, 4):
+        wrong = condition(app.get()) | {"status": "True", "reason": "ChildrenReady", "message": ""}
+        app.edit(APP, {"status": {"conditions": [wrong]}}, subresource="status")
+        assert programs.settle() + programs.settle(delay - 0.5) == 0
+        programs.settle(0.5)
+        assert condition(app.get())["reason"] == "ChildNotReady"
 
 
 def test_the_verdict_of_a_reconciler_that_no_longer_selects_the_object_does_not_count() -> None:

@@ -1,0 +1,66 @@
+"""Finds out how an owner was deleted: with its children, or with ``--cascade=orphan``. Pure.
+
+The garbage collector knows only the children in the owner's namespace. The finalizer deletes the others, so it has to
+know what the user asked for. The server shows that as a finalizer on the owner, "orphan" or "foregroundDeletion", but
+only until the garbage collector has done its work, often for a few milliseconds. What remains is its effect on the
+children beside the owner: orphaning removes their owner references.
+
+Nothing that is merely missing counts as evidence. Without evidence the answer is None, and the children stay.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Literal
+
+from informers import Event, Object, Reason
+from pysedna.controller.children.marks import PROPAGATION, Owner
+
+Policy = Literal["Cascade", "Orphan"]
+ORPHAN, FOREGROUND = "orphan", "foregroundDeletion"
+
+
+def of_event(event: Event) -> Policy | None:
+    """Return what an event of an object that is being deleted proves.
+
+    The first version with a deletionTimestamp is the result of the delete request itself. A list, or an event that
+    stands for several, may have skipped that version.
+    """
+    if ORPHAN in event.object.finalizers:
+        return "Orphan"
+    is_first = event.reason is Reason.WATCH and event.old is not None and event.old.deletion_timestamp is None
+    return "Cascade" if is_first else None
+
+
+def decide(owner: Owner, children: Iterable[Object], seen: Policy | None) -> Policy | None:
+    """Return how `owner` was deleted; None if there is no evidence, or if it contradicts itself.
+
+    :param children: those that were given an owner reference. If they are needed, they must be read from the server
+    :param seen: what the events of the owner have proved
+    """
+    finalizers, recorded = owner.obj.finalizers, owner.obj.annotations.get(PROPAGATION)
+    if ORPHAN in finalizers or seen == "Orphan" or recorded == annotation(owner.obj, "Orphan"):
+        return "Orphan"
+    if FOREGROUND in finalizers or recorded == annotation(owner.obj, "Cascade"):
+        return "Cascade"
+    shown = _of_children(owner, children)
+    if seen == "Cascade":  # a second request, which the watch has missed, may have orphaned the children after all
+        return None if shown == "Orphan" else seen
+    return shown
+
+
+def _of_children(owner: Owner, children: Iterable[Object]) -> Policy | None:
+    policies: set[Policy] = set()
+    for child in children:
+        if owner.is_referenced_by(child):
+            # A reconcile with a stale cache may have created it after the others were orphaned.
+            if child.metadata["creationTimestamp"] <= owner.obj.metadata["deletionTimestamp"]:
+                policies.add("Cascade")
+        elif not child.owner_references:  # a foreground deletion also releases a child that has a second owner
+            policies.add("Orphan")
+    return policies.pop() if len(policies) == 1 else None
+
+
+def annotation(owner: Object, policy: Policy) -> str:
+    """Return the value that records `policy`. With the uid, it does not apply to a copy or a restored owner."""
+    return f"{policy} {owner.uid}"

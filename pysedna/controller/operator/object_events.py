@@ -1,0 +1,108 @@
+"""`ObjectEvents`: what a reconciler does with the events of the objects that it reconciles.
+
+An event is dropped in only one case: the response to one of our own writes has named its version. Reconciling for that
+would never end if the status has the time in it. All other events cause a reconcile, unless a predicate of the user
+drops them, and at worst a late one.
+"""
+
+from __future__ import annotations
+
+import logging
+import math
+from collections.abc import Callable, Container, Sequence
+
+from cachetools import TTLCache
+
+from informers import Event, Object, ObjectKey, Reason
+from informers.objects.views import Json
+from pysedna.controller.children import marks, propagation
+from pysedna.controller.children.propagation import FOREGROUND, ORPHAN, Policy
+from pysedna.controller.operator import status
+from pysedna.controller.operator.spec import ReconcilerSpec
+from pysedna.controller.operator.status_writer import status_of
+from pysedna.controller.reconcile.own_versions import OwnVersions
+from pysedna.controller.reconcile.predicates import Predicate
+from workqueue import Clock
+
+_log = logging.getLogger(__name__)
+_FIRST_DELAY, _LONGEST_DELAY = 1.0, 300.0  # seconds until a Ready that another client has replaced is corrected
+_RESET_AFTER = 3600.0
+
+
+class ObjectEvents:
+    """Only the thread that delivers the events changes it. `reconciled` has the keys that have passed `predicates`."""
+
+    def __init__(
+        self,
+        spec: ReconcilerSpec,
+        versions: OwnVersions,
+        predicates: Sequence[Predicate],
+        reconciled: Container[ObjectKey],
+        clock: Clock,
+    ) -> None:
+        self.enqueue_after: Callable[[ObjectKey, float], None] = lambda key, seconds: None
+        self.deletions: dict[str, Policy | None] = {}
+        """By the uid of each object that is being deleted, what its events have proved about that deletion."""
+        self._spec, self._versions, self._predicates, self._reconciled = spec, versions, predicates, reconciled
+        self._delays: TTLCache[ObjectKey, float] = TTLCache(math.inf, _RESET_AFTER, clock.now)
+
+    def observe(self, event: Event) -> None:
+        """Note how an object is being deleted. The cache may no longer show that when the object is reconciled."""
+        obj = event.object
+        if event.new is None:
+            self.deletions.pop(obj.uid, None)
+            self._delays.pop(obj.key, None)
+        elif obj.deletion_timestamp is not None:
+            self.deletions[obj.uid] = propagation.of_event(event) or self.deletions.get(obj.uid)
+            if event.reason is Reason.INITIAL and self._spec.finalize is not None:
+                self._warn_of_other_finalizers(obj)
+
+    def should_reconcile(self, event: Event) -> bool:
+        """A predicate, which includes those of the user."""
+        old, new = event.old, event.new
+        if new is None:
+            return True  # whatever the user's predicates say: the reconcile drops the object's record
+        if old is not None and self._versions.absorb(old, new) and _user_part(old) == _user_part(new):
+            return False
+        if old is None or not self._spec.reports_status or new.key not in self._reconciled:
+            return all(predicate(event) for predicate in self._predicates)
+        only_reports = _only_reports(old, new)
+        if not only_reports and all(predicate(event) for predicate in self._predicates):
+            return True
+        if only_reports or status.verdict_of(status_of(old)) != status.verdict_of(status_of(new)):
+            self._correct_later(new.key)
+        return False
+
+    def _correct_later(self, key: ObjectKey) -> None:
+        """Ready was replaced by a write that landed late, by a person, or by a second program.
+
+        That program would answer our correction with its own, so each correction waits twice as long as the last.
+        """
+        delay = self._delays[key] = min(2 * self._delays.get(key, 0.0), _LONGEST_DELAY) or _FIRST_DELAY
+        self.enqueue_after(key, delay)
+
+    def _warn_of_other_finalizers(self, obj: Object) -> None:
+        others = [name for name in obj.finalizers if name not in (ORPHAN, FOREGROUND)]
+        if others and self._spec.finalizers.isdisjoint(others):
+            _log.warning(
+                "%s %s is being deleted, and waits for the finalizer %s. If that is from an earlier operator, pass it "
+                "to manager.reconciler as former_finalizers, so that finalize is called in place of its cleanup",
+                *(obj.kind, obj.key, " and ".join(others)),
+            )
+
+
+def _only_reports(old: Object, new: Object) -> bool:
+    """Whether another writer has changed only our report. Without the subresource, that is a new generation."""
+    before, after = status_of(old), status_of(new)
+    if old.generation != new.generation:
+        before[status.GENERATION] = after[status.GENERATION] = None
+    is_report = status.only_replaces_verdict(before, after) or (old.generation != new.generation and before == after)
+    return is_report and old.finalizers == new.finalizers and _user_part(old) == _user_part(new)
+
+
+def _user_part(obj: Object) -> Json:
+    """Return `obj` without what our own writes change. A mutating webhook may change more in the same request."""
+    data = obj.to_dict()
+    ours = dict.fromkeys(("resourceVersion", "managedFields", "generation", "finalizers"))
+    annotations = {name: value for name, value in obj.annotations.items() if name != marks.PROPAGATION}
+    return data | {"status": None, "metadata": data["metadata"] | ours | {"annotations": annotations}}

@@ -1,0 +1,27 @@
+"""`Record`: the `Memory` of an object's children, together with what the reconciler remembers of its status."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from informers import Object
+from pysedna.controller.children.marks import ChildId
+from pysedna.controller.children.memory import Memory
+from pysedna.controller.operator.status import verdict_of
+from pysedna.controller.operator.status_writer import Change, status_of
+from workqueue import Clock
+
+
+class Record(Memory):
+    """Only the reconcile of the object's key uses it, so it needs no lock."""
+
+    def __init__(self, obj: Object, clock: Clock) -> None:
+        super().__init__(obj.uid, clock)
+        self.verdict = verdict_of(status_of(obj))
+        """The last one, apart from those that only reported an outage of the server."""
+        self.unsaved: Change | None = None
+        """What the function has changed in the status, if the server could not store that."""
+        self.left: Sequence[ChildId] = ()
+        """The children that the log has named as left."""
+        self.status_error: type[Exception] | None = None
+        """The logged reason why the status cannot be written."""

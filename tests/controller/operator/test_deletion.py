@@ -1,0 +1,151 @@
+"""Children outside the owner's namespace are deleted only on evidence, and `finalize` prunes like `reconcile`."""
+
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+from informers import Event, EventType, Object, Reason, RequestTimeout
+from pysedna.controller import Context, Result
+from pysedna.controller.children import propagation
+from pysedna.controller.children.marks import CONTROLLER, PROPAGATION, Owner
+from pysedna.testing import FakeClient
+from tests.controller.children.apps import APP, MAP, App, Json, child, condition, definition, naming
+from tests.controller.children.program import Programs
+
+ROLE = ("rbac.authorization.k8s.io/v1", "ClusterRole")
+BEFORE, DELETED, AFTER = (f"2030-01-01T00:00:0{second}Z" for second in (1, 2, 3))
+
+
+def stored(**metadata: Any) -> Object:
+    return Object.from_dict({"metadata": {"name": "a", "uid": "app", "creationTimestamp": BEFORE, **metadata}})
+
+
+def owned_by(uid: str, **metadata: Any) -> Object:
+    return stored(ownerReferences=[{"apiVersion": "v1", "kind": "App", "name": "a", "uid": uid}], **metadata)
+
+
+REFERENCED, RELEASED, SHARED, LATE = (
+    owned_by("app"),
+    stored(),
+    owned_by("other"),
+    owned_by("app", creationTimestamp=AFTER),
+)
+
+
+@pytest.fixture
+def programs() -> Iterator[Programs]:
+    with Programs(FakeClient(kinds=[definition()])) as programs:
+        yield programs
+
+
+@pytest.fixture
+def app(programs: Programs) -> App:
+    return App(programs.client)
+
+
+@pytest.mark.parametrize(
+    ("metadata", "children", "seen", "expected"),
+    [
+        pytest.param({}, [], None, None, id="no evidence"),
+        pytest.param({}, [], "Cascade", "Cascade", id="the event"),
+        pytest.param({"finalizers": ["orphan"]}, [REFERENCED], "Cascade", "Orphan", id="orphaning has begun"),
+        pytest.param({"finalizers": ["foregroundDeletion"]}, [], None, "Cascade", id="foreground"),
+        pytest.param({"annotations": {PROPAGATION: "Cascade app"}}, [], None, "Cascade", id="recorded"),
+        pytest.param({"annotations": {PROPAGATION: "Cascade old"}}, [], None, None, id="recorded before a restore"),
+        pytest.param({}, [REFERENCED], None, "Cascade", id="references stay"),
+        pytest.param({}, [RELEASED], None, "Orphan", id="references are gone"),
+        pytest.param({}, [REFERENCED, RELEASED], None, None, id="children disagree"),
+        pytest.param({}, [REFERENCED, RELEASED], "Cascade", "Cascade", id="one was edited"),
+        pytest.param({}, [RELEASED], "Cascade", None, id="children contradict the event"),
+        pytest.param({}, [SHARED], "Cascade", "Cascade", id="a second owner proves nothing"),
+        pytest.param({}, [LATE], None, None, id="a late child proves nothing"),
+    ],
+)
+def test_the_kind_of_a_deletion_follows_from_evidence(metadata: Json, children: Any, seen: Any, expected: Any) -> None:
+    assert propagation.decide(Owner(stored(deletionTimestamp=DELETED, **metadata), "test"), children, seen) == expected
+
+
+@pytest.mark.parametrize("reason", Reason)
+def test_only_the_event_of_the_request_itself_proves_a_cascading_deletion(reason: Reason) -> None:
+    event = Event(EventType.UPDATE, stored(), stored(deletionTimestamp=DELETED), reason)
+    assert propagation.of_event(event) == ("Cascade" if reason is Reason.WATCH else None)
+
+
+@pytest.mark.parametrize("near", [[], [child(MAP)]], ids=["no evidence", "a child beside the owner"])
+def test_an_operator_that_was_down_deletes_on_evidence_and_otherwise_names_what_it_keeps(
+    app: App, programs: Programs, near: list[Json], caplog: pytest.LogCaptureFixture
+) -> None:
+    reconcile = naming([child(ROLE), *near])
+    app.reconcile(reconcile, ROLE, MAP)
+    app.client.resource(APP).delete(app.key)
+    app.reconcile(reconcile, ROLE, MAP)
+    assert app.get() is None
+    assert bool(programs.client.stored(*ROLE)) == ("ChildrenKept: kept ClusterRole a" in caplog.text) == (not near)
+
+
+def test_orphaning_is_recognized_although_the_cache_of_the_children_lags(app: App, programs: Programs) -> None:
+    app.reconcile(reconcile := naming([child(ROLE), child(MAP)]), ROLE, MAP, name="apps")
+    app.client.resource(APP).delete(app.key, propagation="Orphan")
+    app.edit(APP, {"metadata": {"finalizers": ["pysedna.io/apps"]}})
+    programs.start(APP, reconcile, owns=[ROLE, MAP], name="apps")
+    programs.lag["ConfigMap"] = 0
+    app.edit(MAP, {"metadata": {"ownerReferences": None}})
+    programs.settle()
+    assert (app.get(), len(programs.client.stored(*ROLE))) == (None, 1)
+
+
+def test_the_evidence_outlasts_a_restart(app: App, programs: Programs) -> None:
+    reconcile = naming([child(ROLE)])
+    programs.start(APP, reconcile, owns=[ROLE], name="apps", finalize=lambda *_: Result(requeue_after=60))
+    programs.settle()
+    app.client.resource(APP).delete(app.key)
+    assert programs.settle() == 1  # the record causes no reconcile
+    app.reconcile(reconcile, ROLE, name="apps")
+    assert (app.get(), programs.client.stored(*ROLE)) == (None, ())
+
+
+def test_a_child_whose_creation_had_no_answer_is_deleted_although_no_cache_has_it(app: App, programs: Programs) -> None:
+    programs.start(APP, naming([child(ROLE)]), owns=[ROLE])
+    programs.lag["ClusterRole"] = 0
+    programs.client.fail_next("patch", "ClusterRole", RequestTimeout("no answer", maybe_applied=True), applied=True)
+    programs.settle()
+    app.client.resource(APP).delete(app.key)
+    programs.settle()
+    assert (app.get(), programs.client.stored(*ROLE)) == (None, ())
+
+
+@pytest.mark.parametrize(("how", "left"), [("Background", 0), ("Orphan", 2)])
+def test_finalize_can_shut_children_down_one_by_one_unless_they_are_orphaned(
+    app: App, programs: Programs, how: Any, left: int
+) -> None:
+    def finalize(obj: Json, context: Context) -> Result | None:
+        children = context.children(MAP)
+        context.apply_children(children[:-1])
+        return Result(requeue_after=60) if children else None
+
+    programs.start(APP, naming([child(MAP, "a"), child(MAP, "b")]), owns=[MAP], finalize=finalize)
+    programs.settle()
+    app.client.resource(APP).delete(app.key, propagation=how)
+    programs.settle()
+    assert len(programs.client.stored(*MAP)) == left
+    assert app.get() is None or app.get().finalizers == ("orphan",)
+
+
+def test_an_object_that_waits_for_finalize_is_not_ready(app: App) -> None:
+    app.reconcile(naming([]), finalize=lambda *_: None)
+    app.client.resource(APP).delete(app.key)
+    app.reconcile(naming([]), finalize=lambda *_: Result(requeue_after=1))
+    assert (condition(app.get())["status"], condition(app.get())["reason"]) == ("False", "Finalizing")
+
+
+@pytest.mark.parametrize("lag", [False, True])
+def test_removing_the_label_releases_a_child_that_is_no_longer_desired(app: App, programs: Programs, lag: bool) -> None:
+    programs.start(APP, lambda obj, context: naming([] if "spec" in obj else [child(MAP)])(obj, context), owns=[MAP])
+    programs.settle()
+    if lag:
+        programs.lag["ConfigMap"] = int(app.get().resource_version)
+    app.edit(MAP, {"metadata": {"labels": {CONTROLLER: None}}})
+    app.edit(APP, {"spec": {"empty": True}})
+    programs.settle()
+    assert app.get(MAP) is not None
