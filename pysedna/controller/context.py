@@ -237,6 +237,7 @@ class Context:
 
         They include those that were restored from a backup or handed over. To keep one as it is, pass it to
         `apply_children`; it is then not created again if it has been deleted meanwhile. Changes to it are written.
+        In ``finalize``, they do not include the children that ``--cascade=orphan`` keeps.
 
         :param kind: a model class or (api_version, kind), from the ``owns`` of `Manager.reconciler`
         :raises ValueError: the kind is not among them
