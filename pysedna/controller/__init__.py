@@ -9,7 +9,7 @@ from informers.objects.timestamps import rfc3339
 from leaderelection import NotLeading
 from pysedna.controller.children.readiness import Readiness, readiness
 from pysedna.controller.children.result import Child, Children
-from pysedna.controller.children.retries import Refusal
+from pysedna.controller.children.retries import FailedWrite
 from pysedna.controller.context import Context
 from pysedna.controller.custom_resource import Condition, CustomResource, ObjectMeta, Status
 from pysedna.controller.errors import (
@@ -101,7 +101,7 @@ __all__ = [
     "Readiness",
     "Reconcile",
     "Reconciler",
-    "Refusal",
+    "FailedWrite",
     "Response",
     "Result",
     "Runnable",

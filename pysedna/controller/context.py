@@ -250,18 +250,18 @@ class Context:
 
         Each gets its owner and, by default, the owner's name and namespace. It is written with a forced server-side
         apply, unless it is up to date. If one is refused, the others are still written, except those that refer to it.
-        When the reconcile has returned, the children that were not named are deleted, as far as `Owns` allows.
+        When the reconcile has returned, the children that are not desired are deleted, as far as `Owns` allows.
 
         :param stages: each a list or generator of models or dicts, of kinds in the ``owns`` of `Manager.reconciler`.
             A stage is applied when all children of the one before are ready (`readiness`); this call does not wait
             for that. Within a stage, the library finds the order and writes independent children side by side
         :param prune: False if another call follows, for children that depend on the result of this one. Nothing is
             deleted unless that last call is reached
-        :param check: with False, a write that fails does not raise, but is listed in `Children.refusals`. It is sent
+        :param check: with False, a failed write does not raise, but is listed in `Children.failed_writes`. It is sent
             again after 1 s, 2 s and so on up to a minute, or at once for a new spec. Other events do not shorten that
         :raises OwnershipConflict: an object of that name exists and does not belong to the owner
         :raises TemporaryError: an immutable field would change
-        :raises ValueError: a child is named twice, its kind or namespace is not watched, or its metadata has an unknown
+        :raises ValueError: a child occurs twice, its kind or namespace is not watched, or its metadata has an unknown
             field; or all children have been named already
         :raises ControllerError: the controller was not added with `Manager.reconciler`
         """

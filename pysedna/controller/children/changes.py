@@ -18,7 +18,7 @@ import msgspec
 from informers import Object
 from informers.objects.views import Json
 from pysedna.controller.children import fields, marks
-from pysedna.controller.children.wanted import Wanted
+from pysedna.controller.children.desired import Desired
 
 Path = tuple[str | int, ...]  # such as ("spec", "containers", 0)
 
@@ -26,22 +26,22 @@ Path = tuple[str | int, ...]  # such as ("spec", "containers", 0)
 _FEW_PARTS, _MANY_PARTS = 16, 512
 
 
-def record(wanted: Wanted) -> str:
+def record(desired: Desired) -> str:
     """Return the value of the annotation `marks.PARTS`."""
-    limit = _MANY_PARTS if wanted.owns.replace or wanted.id.kind in ("Job", "Pod") else _FEW_PARTS
-    return " ".join(digest for _, digest in islice(_parts(wanted), limit))
+    limit = _MANY_PARTS if desired.owns.replace or desired.id.kind in ("Job", "Pod") else _FEW_PARTS
+    return " ".join(digest for _, digest in islice(_parts(desired), limit))
 
 
-def unchanged(wanted: Wanted, stored: Object) -> set[Path]:
+def unchanged(desired: Desired, stored: Object) -> set[Path]:
     """Return the paths of the parts that are as in the manifest that was last applied. () is the whole content."""
     digests, paths = set(stored.annotations.get(marks.PARTS, "").split()), set[Path]()
-    for path, digest in _parts(wanted):
+    for path, digest in _parts(desired):
         if digest in digests or path[:-1] in paths:
             paths.add(path)
     return paths
 
 
-def with_admitted_values(wanted: Wanted, stored: Object, manager: str) -> Json:
+def with_admitted_values(desired: Desired, stored: Object, manager: str) -> Json:
     """Return the content of the manifest, with the stored values for the parts that its author has not changed.
 
     A value that another client has edited or removed is not among them: that is drift, and is repaired.
@@ -59,17 +59,17 @@ def with_admitted_values(wanted: Wanted, stored: Object, manager: str) -> Json:
             result[step] = merge(value[step], fields.part_of(present, member), ours.get(member), others, (*path, step))
         return result
 
-    same, child = unchanged(wanted, stored), stored.to_dict()
+    same, child = unchanged(desired, stored), stored.to_dict()
     ours, theirs = fields.applied(child, manager), fields.of_others(child, manager)
-    return merge(fields.content(wanted.manifest), child, ours, theirs, ()) if ours else {}
+    return merge(fields.content(desired.manifest), child, ours, theirs, ()) if ours else {}
 
 
-def _parts(wanted: Wanted) -> Iterator[tuple[Path, str]]:
+def _parts(desired: Desired) -> Iterator[tuple[Path, str]]:
     """Yield the path and the digest of each part of the content, breadth first."""
-    queue = deque[tuple[Path, Any]]([((), fields.content(wanted.manifest))])
+    queue = deque[tuple[Path, Any]]([((), fields.content(desired.manifest))])
     while queue:
         path, value = queue.popleft()
-        if wanted.id[:2] != ("", "Secret") or path[:1] not in ((), ("data",)):  # readers could guess the values
+        if desired.id[:2] != ("", "Secret") or path[:1] not in ((), ("data",)):  # readers could guess the values
             yield path, hashlib.sha256(msgspec.json.encode([path, value], order="sorted")).hexdigest()[:8]
         steps = sorted(value) if isinstance(value, dict) else range(len(value)) if isinstance(value, list) else ()
         queue.extend(((*path, step), value[step]) for step in steps)

@@ -12,14 +12,14 @@ from informers.objects.models import from_object, to_json
 from informers.objects.views import Json
 from pysedna.controller.arguments import expect
 from pysedna.controller.children import jobs, marks, plan, retention
+from pysedna.controller.children.desired import Address, Desired, addresses, desired, references
 from pysedna.controller.children.marks import ChildId, Owner, Relation
 from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.order import CRD, Wave, defined_kind, wave_of, waves
 from pysedna.controller.children.pruner import Pruner
 from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.result import Child, Children, Outcome, first_unready
-from pysedna.controller.children.retries import Refusal, Request
-from pysedna.controller.children.wanted import Address, Wanted, addresses, references, wanted
+from pysedna.controller.children.retries import FailedWrite, Request
 from pysedna.controller.children.writer import ChildWriter, Engine
 from pysedna.controller.errors import OwnershipConflict, TemporaryError
 from pysedna.controller.reconcile.attempt import Attempt
@@ -34,22 +34,22 @@ _DISCOVERY_SECONDS = 0.5  # until a kind whose CRD is established is served
 
 
 class ChildSet:
-    """See the methods of `Context` of the same purpose. `outcomes` has an entry for each child that was named."""
+    """See the methods of `Context` of the same purpose. `outcomes` has an entry for each desired child."""
 
     def __init__(self, engine: Engine, owner: Object, memory: Memory, attempt: Attempt) -> None:
         self.writer = ChildWriter(engine, owner, memory, attempt)
         self.pruner = Pruner(engine, self.writer, attempt)
         self.outcomes: dict[ChildId, Outcome] = {}
         self.is_complete = False
-        """Whether all children have been named."""
+        """Whether all desired children are known."""
         self.error: Exception | None = None
         """What `apply` has raised for a child that could not be written."""
         self._engine, self._attempt = engine, attempt
         self._read: dict[tuple[str, str], Object] = {}  # what the reconcile may pass back, by uid and version
-        self._definitions: dict[tuple[str, str], Wanted] = {}  # the CRDs among the children, by what they define
+        self._definitions: dict[tuple[str, str], Desired] = {}  # the CRDs among the children, by what they define
         self._unserved: list[ChildId] = []  # the children whose kind is about to be served
         self._listed: dict[tuple[str, str], set[str]] = {}  # by group and kind, the uids that `current` has returned
-        self._refusals: list[Refusal] = []
+        self._failed_writes: list[FailedWrite] = []
         self._check_deletions = True  # the last call of `apply` decides
         self._has_final_call = self._has_failed = self._has_waiting_stage = False
 
@@ -81,28 +81,28 @@ class ChildSet:
         self._check_deletions = check
         self._hand_out([outcome.stored for outcome in outcomes if outcome.stored is not None])
         if not check:
-            return Children(outcomes, [*self._refusals, *self._refused_deletions()])
+            return Children(outcomes, [*self._failed_writes, *self._failed_deletions()])
         if errors := [outcome.error for outcome in outcomes if outcome.error is not None]:
             self.error = errors[0]
             raise self.error
         return Children(outcomes)
 
     def prune(self) -> None:
-        """Delete the children that were not named, if all have been. Call it when the reconcile has ended."""
+        """Delete the children that are not desired, if all desired ones are known. Call it after the reconcile."""
         if self.is_complete and not self._has_failed:
             self.pruner.prune(
                 self.outcomes, self._listed, only_obstacles=self._has_waiting_stage, check=self._check_deletions
             )
             if not self._has_waiting_stage:
-                named = {str(child.key) for child in self.outcomes if child[:2] == jobs.JOB}
-                self._record({key: run for key, run in jobs.record(self.owner).items() if key in named})
+                keys = {str(child.key) for child in self.outcomes if child[:2] == jobs.JOB}
+                self._record({key: run for key, run in jobs.record(self.owner).items() if key in keys})
 
-    def _refused_deletions(self) -> list[Refusal]:
+    def _failed_deletions(self) -> list[FailedWrite]:
         """Return what an earlier reconcile could not prune. This one will try only after the function has returned."""
         stored = self._engine.kinds.stored(self.owner)
         ids = sorted(each.id for each in stored if each.id not in self.outcomes and not each.obj.deletion_timestamp)
         return [
-            refusal for each in ids if (refusal := self.writer.memory.retries.refusal(self.owner, ("delete", each)))
+            write for each in ids if (write := self.writer.memory.retries.failed_write(self.owner, ("delete", each)))
         ]
 
     def _hand_out(self, children: Sequence[Object]) -> None:
@@ -119,18 +119,18 @@ class ChildSet:
             expect(valid, "children", "a list or a generator of objects, even for a single one", type(stage))
         return [[(child, self._to_json(child)) for child in stage] for stage in stages]
 
-    def _name(self, given: Sequence[Given]) -> list[list[Wanted]]:
+    def _declare(self, given: Sequence[Given]) -> list[list[Desired]]:
         """Check all children before the first is written."""
         for child, data in chain(*given):
             if data["kind"] == CRD[1] and (kind := defined_kind(data)):
-                self._definitions[kind] = self._wanted(child, data)
-        named = [[self._wanted(child, data) for child, data in stage] for stage in given]
-        named = retention.keep_namespaces(named, partial(self._engine.kinds.stored, self.owner))
-        for each in chain(*named):
+                self._definitions[kind] = self._desired(child, data)
+        stages = [[self._desired(child, data) for child, data in stage] for stage in given]
+        stages = retention.keep_namespaces(stages, partial(self._engine.kinds.stored, self.owner))
+        for each in chain(*stages):
             if each.id in self.outcomes:
-                raise ValueError(f"{each.id} is named twice: give each child of a kind its own metadata.name")
+                raise ValueError(f"{each.id} is listed twice: give each child of a kind its own metadata.name")
             self.outcomes[each.id] = Outcome(each.id, each.owns)
-        return named
+        return stages
 
     def _to_json(self, child: Child) -> Json:
         data = to_json(child)
@@ -138,11 +138,11 @@ class ChildSet:
         self._attempt.seen_secrets.add((data["apiVersion"], data["kind"]), data)
         return data
 
-    def _wanted(self, child: Child, data: Json) -> Wanted:
+    def _desired(self, child: Child, data: Json) -> Desired:
         kind = data["apiVersion"], data["kind"]
         owned = self._engine.kinds[kind]
         namespaced, scalable = self._traits(kind, data)
-        result = wanted(data, self.owner, owned.owns, namespaced=namespaced, scalable=scalable)
+        result = desired(data, self.owner, owned.owns, namespaced=namespaced, scalable=scalable)
         if not owned.cache.covers(result.id.key):
             raise ValueError(f"the namespace of {result.id} is not watched: add it to Owns(..., namespaces=)")
         if (read := self._origin(result, data.get("metadata") or {})) is not None:
@@ -164,7 +164,7 @@ class ChildSet:
             return bool((child.get("metadata") or {}).get("namespace") or self.owner.obj.namespace), False
         return info.namespaced, "scale" in info.subresources
 
-    def _origin(self, child: Wanted, metadata: Json) -> Object | None:
+    def _origin(self, child: Desired, metadata: Json) -> Object | None:
         """Return the stored child that the reconcile has passed back; None for a manifest or a copy of another one."""
         if not (uid := metadata.get("uid")):
             return None
@@ -179,18 +179,18 @@ class ChildSet:
     # Writing
 
     def _apply_all(self, given: Sequence[Given], *, check: bool) -> list[Outcome]:
-        named, blocked = self._name(given), ""
-        for stage in named:
+        stages, blocked = self._declare(given), ""
+        for stage in stages:
             if blocked:
                 self._postpone(stage, blocked)
                 continue
             self._apply_stage(stage, check=check)
-            if stage is not named[-1] and (unready := first_unready([self.outcomes[child.id] for child in stage])):
+            if stage is not stages[-1] and (unready := first_unready([self.outcomes[child.id] for child in stage])):
                 blocked = f"its stage waits for {unready[0]}"
         self._has_waiting_stage |= bool(blocked)
-        return [self.outcomes[child.id] for child in chain(*named)]
+        return [self.outcomes[child.id] for child in chain(*stages)]
 
-    def _apply_stage(self, stage: Sequence[Wanted], *, check: bool) -> None:
+    def _apply_stage(self, stage: Sequence[Desired], *, check: bool) -> None:
         for child in stage:
             self.outcomes[child.id].stored = self._cached(child)
         self._record_completed(stage)
@@ -202,10 +202,10 @@ class ChildSet:
             if check:
                 self._attempt.run_all([*writes.values()])
                 continue
-            refusals = self.writer.with_backoff(writes)
-            for (_, refused), refusal in refusals.items():
-                self.outcomes[refused].error = refusal.error
-                self._refusals.append(refusal)
+            failed_writes = self.writer.with_backoff(writes)
+            for (_, failed), failed_write in failed_writes.items():
+                self.outcomes[failed].error = failed_write.error
+                self._failed_writes.append(failed_write)
         for child in stage:
             outcome = self.outcomes[child.id]
             if outcome.error is not None or outcome.waiting:
@@ -216,14 +216,14 @@ class ChildSet:
             elif outcome.stored.deletion_timestamp is not None:
                 self.writer.expect_deletion(outcome.stored)
 
-    def _postpone(self, stage: Sequence[Wanted], reason: str) -> None:
+    def _postpone(self, stage: Sequence[Desired], reason: str) -> None:
         for child in stage:
             self.outcomes[child.id] = Outcome(child.id, child.owns, self._if_listed(self._cached(child)), reason)
 
     def _if_listed(self, stored: Object | None) -> Object | None:
         return stored if stored is not None and marks.relation(stored, self.owner) in marks.LISTED else None
 
-    def _cached(self, child: Wanted) -> Object | None:
+    def _cached(self, child: Desired) -> Object | None:
         """Return the child as far as it is known. If it is missing by mistake, its creation meets a conflict."""
         owned = self._engine.kinds[child.kind]
         stored = owned.cached(child.id.key)
@@ -231,7 +231,7 @@ class ChildSet:
             return get_live(self.writer.resource(child.kind), child.id.key)
         return child.read if stored is None else stored
 
-    def _is_due(self, child: Wanted, unwritten: Mapping[Address, ChildId]) -> bool:
+    def _is_due(self, child: Desired, unwritten: Mapping[Address, ChildId]) -> bool:
         """Whether `child` needs a request, and can have it now."""
         outcome = self.outcomes[child.id]
         stored, owner = outcome.stored, self.owner
@@ -256,12 +256,12 @@ class ChildSet:
             outcome.waiting = f"it waits for {min(self._unserved)}"
         return not outcome.waiting
 
-    def _request(self, child: Wanted) -> Request:
+    def _request(self, child: Desired) -> Request:
         stored = self.outcomes[child.id].stored
         is_new = stored is None or marks.relation(stored, self.owner) is Relation.FOREIGN
         return "create" if is_new else "update", child.id
 
-    def _converge(self, child: Wanted, check: bool) -> None:
+    def _converge(self, child: Desired, check: bool) -> None:
         outcome = self.outcomes[child.id]
         try:
             if outcome.stored is not None and marks.relation(outcome.stored, self.owner) is Relation.FOREIGN:
@@ -277,7 +277,7 @@ class ChildSet:
             else:
                 raise
 
-    def _record_completed(self, stage: Sequence[Wanted]) -> None:
+    def _record_completed(self, stage: Sequence[Desired]) -> None:
         stored = [(child, obj) for child in stage if (obj := self.outcomes[child.id].stored) is not None]
         if runs := {str(obj.key): run for child, obj in stored if (run := plan.new_run(self.owner, child, obj))}:
             self._record({**jobs.record(self.owner), **runs})

@@ -92,32 +92,32 @@ def describe_loss(stored: Json, path: Path, manager: str) -> str:
     return f"{max(others, key=lambda entry: entry.get('time', '')).get('manager')} changed {field}"
 
 
-def inherit(stored: Json, manifest: Json, manager: str, *, unnamed: bool) -> list[Json] | None:
+def inherit(stored: Json, manifest: Json, manager: str, *, all_content: bool) -> list[Json] | None:
     """Return managedFields in which `manager` replaces the former writers of `manifest`; None if there are none.
 
-    It gets the fields that the manifest names. With `unnamed` it gets their other content too, which the next apply
+    It gets the fields that the manifest names. With `all_content` it gets their other content too, which the next apply
     then removes. Otherwise that content has no manager, like a default, and stays.
     """
     entries = _entries(stored)
     ours = _apply_entry(entries, manager)
-    named = content(manifest) or {"metadata": manifest["metadata"]}
+    desired = content(manifest) or {"metadata": manifest["metadata"]}
 
     def is_former(entry: Json) -> bool:
         if entry is ours or entry.get("subresource"):
             return False
         if entry.get("manager") == manager:  # our own patches
-            return unnamed and bool(entry.get("fieldsV1", {}).keys() - {"f:metadata"})
+            return all_content and bool(entry.get("fieldsV1", {}).keys() - {"f:metadata"})
         if entry.get("manager") == _BEFORE_FIRST_APPLY:
             return True
-        return ours is None and _shares(named, entry.get("fieldsV1", {}))
+        return ours is None and _shares(desired, entry.get("fieldsV1", {}))
 
     if not (former := [*filter(is_former, entries)]):
         return None
     fields = copy.deepcopy(ours.get("fieldsV1", {})) if ours else {}
     for entry in former:
         theirs = entry.get("fieldsV1", {})
-        _add(fields, _named(manifest, theirs, stored))
-        if unnamed:
+        _add(fields, _desired_fields(manifest, theirs, stored))
+        if all_content:
             _add(fields, _inheritable({member: below for member, below in theirs.items() if member != "f:metadata"}))
     others = [entry for entry in entries if entry is not ours and entry not in former]
     return [*others, (ours or _new_entry(manifest, manager)) | {"fieldsV1": fields}]
@@ -159,14 +159,14 @@ def claim_obstacles(stored: Json, manifest: Json, manager: str, refused: Iterabl
     others = [entry.get("fieldsV1", {}) for entry in entries if entry is not ours and not entry.get("subresource")]
     for field in refused:
         if re.fullmatch(r"\w+(\.\w+)+", field):
-            _claim_unnamed(field.split("."), content(manifest), stored, fields, others)
+            _claim_extra(field.split("."), content(manifest), stored, fields, others)
     if fields == before:
         for theirs in others:
             _claim_replacements(content(manifest), fields, theirs, stored)
     return entries if fields != before else None
 
 
-def _claim_unnamed(names: list[str], manifest: Any, stored: Any, ours: Json, others: list[Json]) -> None:
+def _claim_extra(names: list[str], manifest: Any, stored: Any, ours: Json, others: list[Json]) -> None:
     name, *below = names
     if not (isinstance(manifest, dict) and isinstance(stored, dict) and name in stored):
         return
@@ -176,7 +176,7 @@ def _claim_unnamed(names: list[str], manifest: Any, stored: Any, ours: Json, oth
             theirs.pop(f"f:{name}", None)
     elif below:
         inner = ours.get(f"f:{name}", {})
-        _claim_unnamed(below, manifest[name], stored[name], inner, [theirs.get(f"f:{name}", {}) for theirs in others])
+        _claim_extra(below, manifest[name], stored[name], inner, [theirs.get(f"f:{name}", {}) for theirs in others])
         if inner:
             ours[f"f:{name}"] = inner
 
@@ -244,7 +244,7 @@ def _shares(value: Any, fields: Json) -> bool:
     return False
 
 
-def _named(value: Any, fields: Json, stored: Any) -> Json:
+def _desired_fields(value: Any, fields: Json, stored: Any) -> Json:
     """Return the members of `fields` that `value` names, as an apply of it would record them.
 
     Those with another `stored` value are left out, so that `lost` finds them.
@@ -253,7 +253,7 @@ def _named(value: Any, fields: Json, stored: Any) -> Json:
     for member, below in fields.items():
         if (part := part_of(value, member)) is not None:
             present = part_of(stored, member)
-            inner = _named(part, below, present) | ({".": {}} if member.startswith("k:") else {})
+            inner = _desired_fields(part, below, present) | ({".": {}} if member.startswith("k:") else {})
             if inner or (not below and part == present):
                 result[member] = inner
     return result

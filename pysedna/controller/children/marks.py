@@ -85,7 +85,7 @@ class Relation(enum.Enum):
     OWN = "own"  # the only one that may be deleted
     RESTORED = "restored"  # has the owner's name, but not its uid
     HANDED_OVER = "handed over"  # has a reference to the owner, but no marks
-    FREE = "free"  # not among its children before it is named
+    FREE = "free"  # not among its children before it is desired
     RELOCATED = "relocated"  # free if the owner that it names, in another namespace, no longer exists
     FOREIGN = "foreign"
 

@@ -1,4 +1,4 @@
-"""What to write for a child that is wanted: (owner, wanted, stored) -> a write with its reason. Pure.
+"""What to write for a child that is desired: (owner, desired, stored) -> a write with its reason. Pure.
 
 A child may need several writes, each of which depends on the answer to the one before. So `next_write` returns one, and
 is asked again. Each names the version that it was planned for: a stale cache leads to a conflict, never to a change of
@@ -15,9 +15,9 @@ from informers import AlreadyExistsError, ApiError, ForbiddenError, InvalidError
 from informers.objects.quantity import exact_quantity
 from informers.objects.views import Json
 from pysedna.controller.children import changes, fields, jobs, marks
+from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.marks import Owner, Relation
 from pysedna.controller.children.retention import KEEP_ANNOTATIONS, Retention, retention
-from pysedna.controller.children.wanted import Wanted
 from pysedna.controller.errors import OwnershipConflict, TemporaryError
 from pysedna.controller.util.ownership import owner_reference
 
@@ -57,64 +57,64 @@ class Write:
     takes: Relation | None = None
 
 
-def next_write(owner: Owner, wanted: Wanted, stored: Object | None) -> Write | None:
+def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write | None:
     """Return the next write, or None if there is nothing to do. Raises OwnershipConflict."""
     if stored is None:
-        if wanted.read is not None or completed_run(owner, wanted):
+        if desired.read is not None or completed_run(owner, desired):
             return None
         if owner.is_deleted and "foregroundDeletion" in owner.obj.finalizers:
             return None  # the garbage collector would delete it at once
-        return _apply(wanted, body_of(owner, wanted, None), _ONLY_IF_ABSENT, "created", MISSING)
+        return _apply(desired, body_of(owner, desired, None), _ONLY_IF_ABSENT, "created", MISSING)
     relation = marks.relation(stored, owner)
     if relation is Relation.FOREIGN:
         raise OwnershipConflict(marks.explain_foreign_child(stored, owner))
     if stored.deletion_timestamp is not None:
         return None
-    mark = _mark(owner, wanted, stored, relation)
-    if write := _edit(wanted, mark) or mark:
+    mark = _mark(owner, desired, stored, relation)
+    if write := _edit(desired, mark) or mark:
         return write
-    if wanted.owns.update and not wanted.read and (write := _update(owner, wanted, stored)):
+    if desired.owns.update and not desired.read and (write := _update(owner, desired, stored)):
         return write
-    return _release_ttl(owner, wanted, stored) if wanted.id[:2] == jobs.JOB else None
+    return _release_ttl(owner, desired, stored) if desired.id[:2] == jobs.JOB else None
 
 
-def after_refusal(owner: Owner, wanted: Wanted, stored: Object, write: Write, error: ApiError) -> Write | None:
+def after_rejection(owner: Owner, desired: Desired, stored: Object, write: Write, error: ApiError) -> Write | None:
     """Return the apply to send instead of one that was refused, or else the write that clears the way for it.
 
     :raises TemporaryError: an immutable field would change, and the child may not be replaced
     """
     if removed := _REMOVED_VERSION.search(error.message):
-        entries = fields.move_to_version(stored.to_dict(), removed[1], wanted.kind.api_version)
+        entries = fields.move_to_version(stored.to_dict(), removed[1], desired.kind.api_version)
         return _manage(stored, entries, f"they were written in {removed[1]}, which is gone") if entries else None
     if not isinstance(error, InvalidError):
         return None
-    content = changes.with_admitted_values(wanted, stored, owner.reconciler)
+    content = changes.with_admitted_values(desired, stored, owner.reconciler)
     if content != fields.content(write.body) and (content or not write.last):
         return replace(write, body={name: write.body[name] for name in fields.HEAD} | content)
     refused = [cause.get("field", "") for cause in error.causes]
     if not _IMMUTABLE.search(str(error)):
-        entries = fields.claim_obstacles(stored.to_dict(), body_of(owner, wanted, stored), owner.reconciler, refused)
+        entries = fields.claim_obstacles(stored.to_dict(), body_of(owner, desired, stored), owner.reconciler, refused)
         return _manage(stored, entries, "other fields are in the way of its manifest") if entries else None
-    same = changes.unchanged(wanted, stored)
+    same = changes.unchanged(desired, stored)
     is_same = () in same or (refused and all(tuple(field.split(".")) in same for field in refused))
     if is_same or marks.PARTS not in stored.annotations:  # nothing shows that its author has changed it
         advice = "make the manifest match it, or delete it, which loses its data and stops its pods"
-        raise TemporaryError(f"an immutable field of {wanted.id} differs from its manifest: {advice}. {error}")
-    if wanted.owns.replace:
+        raise TemporaryError(f"an immutable field of {desired.id} differs from its manifest: {advice}. {error}")
+    if desired.owns.replace:
         return deletion(stored, "an immutable field has changed, so it is replaced", wait=True)
-    advice = f", or use Owns({wanted.id.kind}, replace=True), which deletes it even while it runs, and starts it again"
-    advice = advice if wanted.id.kind in ("Job", "Pod") else ""
-    raise TemporaryError(f"an immutable field of {wanted.id} would change: undo the change{advice}. {error}")
+    advice = f", or use Owns({desired.id.kind}, replace=True), which deletes it even while it runs, and starts it again"
+    advice = advice if desired.id.kind in ("Job", "Pod") else ""
+    raise TemporaryError(f"an immutable field of {desired.id} would change: undo the change{advice}. {error}")
 
 
-def dry_run_body(owner: Owner, wanted: Wanted, stored: Object) -> Json:
-    """Return the body for a dry run of creating `wanted` while `stored` exists.
+def dry_run_body(owner: Owner, desired: Desired, stored: Object) -> Json:
+    """Return the body for a dry run of creating `desired` while `stored` exists.
 
     The server allocates the addresses and node ports of a Service before it validates it, so those of `stored` are
     left out.
     """
-    body = body_of(owner, wanted, None)
-    if wanted.id[:2] != ("", "Service") or "spec" not in body:
+    body = body_of(owner, desired, None)
+    if desired.id[:2] != ("", "Service") or "spec" not in body:
         return body
     held = stored.to_dict()["spec"]
     numbers = [port.get("nodePort") for port in held.get("ports", ())]
@@ -147,37 +147,37 @@ def release(owner: Owner, stored: Object) -> Write | None:
     return Write("patch", body, "released", "it is marked to outlive its owner")
 
 
-def needs_finalizer(owner: Owner, wanted: Wanted) -> bool:
+def needs_finalizer(owner: Owner, desired: Desired) -> bool:
     """Whether the garbage collector cannot be left to delete this child: it has no reference, or its order matters."""
-    if wanted.id.kind == "CustomResourceDefinition":
+    if desired.id.kind == "CustomResourceDefinition":
         return True
-    return not owner.can_be_referenced(wanted.id.key.namespace) and _retention(wanted, None) is not Retention.KEEP
+    return not owner.can_be_referenced(desired.id.key.namespace) and _retention(desired, None) is not Retention.KEEP
 
 
-def completed_run(owner: Owner, wanted: Wanted) -> jobs.Run | None:
-    """Return the record of `wanted`, if it is a Job that has completed."""
-    run = jobs.record(owner).get(str(wanted.id.key)) if wanted.id[:2] == jobs.JOB else None
-    return run if run and run.digest == jobs.run_digest(wanted.manifest, owner, update=wanted.owns.update) else None
+def completed_run(owner: Owner, desired: Desired) -> jobs.Run | None:
+    """Return the record of `desired`, if it is a Job that has completed."""
+    run = jobs.record(owner).get(str(desired.id.key)) if desired.id[:2] == jobs.JOB else None
+    return run if run and run.digest == jobs.run_digest(desired.manifest, owner, update=desired.owns.update) else None
 
 
-def new_run(owner: Owner, wanted: Wanted, stored: Object) -> jobs.Run | None:
-    """Return the record for `wanted`, if `stored` is that Job and has completed."""
-    if wanted.id[:2] != jobs.JOB or wanted.read or marks.relation(stored, owner) is not Relation.OWN:
+def new_run(owner: Owner, desired: Desired, stored: Object) -> jobs.Run | None:
+    """Return the record for `desired`, if `stored` is that Job and has completed."""
+    if desired.id[:2] != jobs.JOB or desired.read or marks.relation(stored, owner) is not Relation.OWN:
         return None
-    is_current = not wanted.owns.update or stored.annotations.get(marks.DIGEST) == wanted.digest
-    digest = jobs.run_digest(wanted.manifest, owner, update=wanted.owns.update)
+    is_current = not desired.owns.update or stored.annotations.get(marks.DIGEST) == desired.digest
+    digest = jobs.run_digest(desired.manifest, owner, update=desired.owns.update)
     return jobs.Run(digest, stored.uid) if is_current and jobs.has_ended(stored, "Complete") else None
 
 
-def body_of(owner: Owner, wanted: Wanted, stored: Object | None) -> Json:
+def body_of(owner: Owner, desired: Desired, stored: Object | None) -> Json:
     """Return the manifest with the marks, the digest and the owner reference."""
-    metadata = dict(wanted.manifest["metadata"])
+    metadata = dict(desired.manifest["metadata"])
     metadata["labels"] = {**metadata.get("labels", {}), marks.CONTROLLER: owner.reconciler}
-    annotations = {**owner.annotations(wanted.id), marks.DIGEST: wanted.digest}
+    annotations = {**owner.annotations(desired.id), marks.DIGEST: desired.digest}
     metadata["annotations"] = metadata.get("annotations", {}) | annotations
-    if _is_referenced(owner, wanted, stored):
+    if _is_referenced(owner, desired, stored):
         metadata["ownerReferences"] = [*metadata.get("ownerReferences", ()), owner_reference(owner.obj)]
-    return wanted.manifest | {"metadata": metadata}
+    return desired.manifest | {"metadata": metadata}
 
 
 def with_version(body: Json, version: dict[str, str]) -> Json:
@@ -185,18 +185,18 @@ def with_version(body: Json, version: dict[str, str]) -> Json:
     return body | {"metadata": body.get("metadata", {}) | version}
 
 
-def _mark(owner: Owner, wanted: Wanted, stored: Object, relation: Relation) -> Write | None:
+def _mark(owner: Owner, desired: Desired, stored: Object, relation: Relation) -> Write | None:
     """Bring the marks and the owner reference up to date. This changes no content, so nothing restarts."""
     patch: Json = {}
-    annotations = {} if relation is Relation.OWN else owner.annotations(wanted.id)
-    if not wanted.owns.update:  # no apply would add them
-        named = wanted.manifest["metadata"].get("annotations", {})
-        annotations |= {name: named[name] for name in KEEP_ANNOTATIONS if name in named}
+    annotations = {} if relation is Relation.OWN else owner.annotations(desired.id)
+    if not desired.owns.update:  # no apply would add them
+        annotated = desired.manifest["metadata"].get("annotations", {})
+        annotations |= {name: annotated[name] for name in KEEP_ANNOTATIONS if name in annotated}
     if annotations := {name: value for name, value in annotations.items() if stored.annotations.get(name) != value}:
         patch["annotations"] = annotations
     if stored.labels.get(marks.CONTROLLER) != owner.reconciler:
         patch["labels"] = {marks.CONTROLLER: owner.reconciler}
-    if _is_referenced(owner, wanted, stored):
+    if _is_referenced(owner, desired, stored):
         # The garbage collector cannot find an owner in an API version that has been removed.
         if stored.controller is None or stored.controller.api_version != owner.obj.api_version:
             patch["ownerReferences"] = [*_other_references(owner, stored), owner_reference(owner.obj)]
@@ -208,19 +208,19 @@ def _mark(owner: Owner, wanted: Wanted, stored: Object, relation: Relation) -> W
     return Write("patch", {"metadata": patch | _version(stored)}, *_TAKEN[relation], last=False, takes=takes)
 
 
-def _update(owner: Owner, wanted: Wanted, stored: Object) -> Write | None:
-    body, manager = body_of(owner, wanted, stored), owner.reconciler
+def _update(owner: Owner, desired: Desired, stored: Object) -> Write | None:
+    body, manager = body_of(owner, desired, stored), owner.reconciler
     present = stored.to_dict() | {"apiVersion": body["apiVersion"], "kind": body["kind"]}
     digest = stored.annotations.get(marks.DIGEST)
-    changed = digest != wanted.digest
+    changed = digest != desired.digest
     if not (entries := present["metadata"].get("managedFields")):
         # This apply makes the server list the other fields. A new digest waits until those have been dealt with, and
         # the old one would no longer describe the child.
         body["metadata"]["annotations"][marks.DIGEST] = "" if changed else digest
         return Write("apply", with_version(body, _version(stored)), "updated", "it had no managedFields", last=False)
-    unnamed = changed and wanted.id.kind not in _FIXED_AT_CREATION
-    inherited = fields.inherit(present, body, manager, unnamed=unnamed)
-    drops_replicas = changed and wanted.scalable and "replicas" not in body.get("spec", {})
+    all_content = changed and desired.id.kind not in _FIXED_AT_CREATION
+    inherited = fields.inherit(present, body, manager, all_content=all_content)
+    drops_replicas = changed and desired.scalable and "replicas" not in body.get("spec", {})
     if drops_replicas and (released := fields.release_replicas(inherited or entries, manager)):
         return _manage(stored, released, "it keeps its size without spec.replicas")
     if inherited:
@@ -229,35 +229,35 @@ def _update(owner: Owner, wanted: Wanted, stored: Object) -> Write | None:
     path = None if changed else fields.lost(body, ours, present)
     if path:
         verb, cause = "restored", fields.describe_loss(present, path, manager)
-    elif changed or ours is None or (wanted.id[:2] == ("", "Secret") and not _has_values(present, body)):
+    elif changed or ours is None or (desired.id[:2] == ("", "Secret") and not _has_values(present, body)):
         verb, cause = "updated", CHANGED
     else:
         return None
-    return _apply(wanted, body, _version(stored), verb, cause)
+    return _apply(desired, body, _version(stored), verb, cause)
 
 
-def _apply(wanted: Wanted, body: Json, version: dict[str, str], verb: str, cause: str) -> Write:
-    body["metadata"]["annotations"][marks.PARTS] = changes.record(wanted)
+def _apply(desired: Desired, body: Json, version: dict[str, str], verb: str, cause: str) -> Write:
+    body["metadata"]["annotations"][marks.PARTS] = changes.record(desired)
     return Write("apply", with_version(body, version), verb, cause)
 
 
-def _edit(wanted: Wanted, mark: Write | None) -> Write | None:
+def _edit(desired: Desired, mark: Write | None) -> Write | None:
     """Write what the reconcile has changed in a child that it has read. The digest no longer describes that child.
 
     `mark` is part of the same request, because after it the version that was read would be out of date.
     """
-    if not wanted.edit or wanted.read is None:
+    if not desired.edit or desired.read is None:
         return None
-    edited, marked = wanted.edit.get("metadata", {}), mark.body["metadata"] if mark else {}
-    metadata = edited | marked | _version(wanted.read)  # lists are replaced whole, so it must not be older
-    for name, more in (("labels", {}), ("annotations", {marks.DIGEST: None} if wanted.owns.update else {})):
+    edited, marked = desired.edit.get("metadata", {}), mark.body["metadata"] if mark else {}
+    metadata = edited | marked | _version(desired.read)  # lists are replaced whole, so it must not be older
+    for name, more in (("labels", {}), ("annotations", {marks.DIGEST: None} if desired.owns.update else {})):
         metadata[name] = (edited.get(name) or {}) | marked.get(name, {}) | more
     write = mark or Write("patch", {}, "updated", EDITED)
-    return replace(write, body=wanted.edit | {"metadata": metadata}, last=True)
+    return replace(write, body=desired.edit | {"metadata": metadata}, last=True)
 
 
-def _release_ttl(owner: Owner, wanted: Wanted, stored: Object) -> Write | None:
-    safe = jobs.has_ended(stored, "Complete", "Failed") if wanted.read else completed_run(owner, wanted)
+def _release_ttl(owner: Owner, desired: Desired, stored: Object) -> Write | None:
+    safe = jobs.has_ended(stored, "Complete", "Failed") if desired.read else completed_run(owner, desired)
     if not safe or (seconds := jobs.due_ttl(stored)) is None:
         return None
     body = {"metadata": _version(stored), "spec": {jobs.TTL: seconds}}
@@ -269,13 +269,13 @@ def _manage(stored: Object, entries: list[Json], cause: str) -> Write:
     return Write("patch", body, "reassigned the fields of", cause, last=False)
 
 
-def _retention(wanted: Wanted, stored: Object | None) -> Retention:
-    annotations = {**(stored.annotations if stored else {}), **wanted.manifest["metadata"].get("annotations", {})}
-    return retention(wanted.id, wanted.owns, annotations)
+def _retention(desired: Desired, stored: Object | None) -> Retention:
+    annotations = {**(stored.annotations if stored else {}), **desired.manifest["metadata"].get("annotations", {})}
+    return retention(desired.id, desired.owns, annotations)
 
 
-def _is_referenced(owner: Owner, wanted: Wanted, stored: Object | None) -> bool:
-    if not owner.can_be_referenced(wanted.id.key.namespace) or _retention(wanted, stored) is Retention.KEEP:
+def _is_referenced(owner: Owner, desired: Desired, stored: Object | None) -> bool:
+    if not owner.can_be_referenced(desired.id.key.namespace) or _retention(desired, stored) is Retention.KEEP:
         return False
     # `kubectl delete --cascade=orphan` has removed the reference, and with a new one the child would be deleted.
     return stored is None or not owner.is_deleted or owner.is_referenced_by(stored)

@@ -19,7 +19,7 @@ from pysedna.controller.errors import Cancelled
 from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import get_live
 
-_UNNAMED, _OWNER_DELETED = "it is no longer named", "its owner is being deleted"
+_NOT_DESIRED, _OWNER_DELETED = "it is no longer desired", "its owner is being deleted"
 
 
 class Pruner:
@@ -27,7 +27,7 @@ class Pruner:
 
     def __init__(self, engine: Engine, writer: ChildWriter, attempt: Attempt) -> None:
         self.left: list[ChildId] | None = None
-        """The children that are no longer named but stay. None until `prune` has found out."""
+        """The children that are no longer desired but stay. None until `prune` has found out."""
         self.waits_for: ChildId | None = None
         """A child that has to be gone before the others are deleted."""
         self.policy: Policy | None = None
@@ -36,13 +36,13 @@ class Pruner:
 
     def prune(
         self,
-        named: Mapping[ChildId, Outcome],
+        desired: Mapping[ChildId, Outcome],
         listed: Mapping[tuple[str, str], Collection[str]],
         *,
         only_obstacles: bool,
         check: bool,
     ) -> None:
-        """Delete the children that are not `named`, or only those that keep a named one from being written.
+        """Delete the children that are not `desired`, or only those that keep a desired one from being written.
 
         :param listed: by group and kind, the uids of the children that the reconcile has chosen from. One that has
             reached the cache since then is left to the next reconcile
@@ -50,23 +50,23 @@ class Pruner:
         """
         owner = self._writer.owner
         stored = self._engine.kinds.stored(owner)
-        present = {ChildId.of(owner.obj), *named, *(child.id for child in stored)}  # a status write is retried too
+        present = {ChildId.of(owner.obj), *desired, *(child.id for child in stored)}  # a status write is retried too
         self._writer.memory.fights.retain(present)
         self._writer.memory.retries.retain(present)
-        uids = {outcome.stored.uid for outcome in named.values() if outcome.stored is not None}
-        unnamed = [child for child in stored if child.id not in named and child.obj.uid not in uids]
-        unnamed = [child for child in unnamed if child.obj.uid in listed.get(child.id[:2], [child.obj.uid])]
-        if not unnamed:
+        uids = {outcome.stored.uid for outcome in desired.values() if outcome.stored is not None}
+        surplus = [child for child in stored if child.id not in desired and child.obj.uid not in uids]
+        surplus = [child for child in surplus if child.obj.uid in listed.get(child.id[:2], [child.obj.uid])]
+        if not surplus:
             self.left = []
             return
-        obsolete, left = retention.prunable(owner, unnamed, [child for child in stored if child.id in named])
+        obsolete, left = retention.prunable(owner, surplus, [child for child in stored if child.id in desired])
         unwritten = [
-            Unwritten(each.id, each.stored, each.error) for each in named.values() if each.error or each.waiting
+            Unwritten(each.id, each.stored, each.error) for each in desired.values() if each.error or each.waiting
         ]
         to_delete = retention.deletable_now(obsolete, unwritten, only_obstacles=only_obstacles)
         self.left = sorted(child.id for child in left)
         self._release(left)
-        self._delete([child for child in to_delete if not self.is_orphaned(child)], stored, _UNNAMED, check=check)
+        self._delete([child for child in to_delete if not self.is_orphaned(child)], stored, _NOT_DESIRED, check=check)
 
     def find_policy(self, seen: Policy | None, applied: Collection[Outcome] = ()) -> None:
         """Find out how the owner was deleted, if any child depends on that, and record it in the owner.

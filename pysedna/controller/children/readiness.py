@@ -79,12 +79,12 @@ def readiness(obj: Mapping[str, Any]) -> Readiness:
 
 def _deployment(obj: Fields, status: Fields) -> Readiness:
     spec, progressing = _part(obj, "spec"), _condition(status, "Progressing")
-    wanted = _number(spec, "replicas", 1)
-    surge = _number(status, "replicas") > wanted  # old pods stay until the new ones are available
+    desired = _number(spec, "replicas", 1)
+    surge = _number(status, "replicas") > desired  # old pods stay until the new ones are available
     waiting = (
-        _too_few(status, wanted, replicas="created", updatedReplicas="updated")
+        _too_few(status, desired, replicas="created", updatedReplicas="updated")
         or (_in_progress("old replicas have yet to be replaced or removed") if surge else None)
-        or _too_few(status, wanted, availableReplicas="available", readyReplicas="ready")
+        or _too_few(status, desired, availableReplicas="available", readyReplicas="ready")
     )
     if waiting:
         waiting = _replica_failure(status) or waiting
@@ -99,40 +99,40 @@ def _deployment(obj: Fields, status: Fields) -> Readiness:
 
 
 def _replica_set(obj: Fields, status: Fields) -> Readiness:
-    wanted = _number(_part(obj, "spec"), "replicas", 1)
+    desired = _number(_part(obj, "spec"), "replicas", 1)
     return (
         _replica_failure(status)
-        or _too_few(status, wanted, fullyLabeledReplicas="created", availableReplicas="available")
-        or _too_few(status, wanted, readyReplicas="ready")
-        or _too_many(status, wanted)
+        or _too_few(status, desired, fullyLabeledReplicas="created", availableReplicas="available")
+        or _too_few(status, desired, readyReplicas="ready")
+        or _too_many(status, desired)
         or _READY
     )
 
 
 def _daemon_set(obj: Fields, status: Fields) -> Readiness:
-    wanted = _number(status, "desiredNumberScheduled", -1)
-    if wanted < 0 or not _number(status, "observedGeneration"):  # a new one says that it wants 0 pods
+    desired = _number(status, "desiredNumberScheduled", -1)
+    if desired < 0 or not _number(status, "observedGeneration"):  # a new one says that it wants 0 pods
         return _NOT_OBSERVED
     return (
-        _too_few(status, wanted, currentNumberScheduled="created", updatedNumberScheduled="updated")
-        or _too_few(status, wanted, numberAvailable="available", numberReady="ready")
+        _too_few(status, desired, currentNumberScheduled="created", updatedNumberScheduled="updated")
+        or _too_few(status, desired, numberAvailable="available", numberReady="ready")
         or _READY
     )
 
 
 def _stateful_set(obj: Fields, status: Fields) -> Readiness:
     spec = _part(obj, "spec")
-    wanted, strategy = _number(spec, "replicas", 1), _part(spec, "updateStrategy")
-    waiting = _too_few(status, wanted, readyReplicas="ready", replicas="created")
+    desired, strategy = _number(spec, "replicas", 1), _part(spec, "updateStrategy")
+    waiting = _too_few(status, desired, readyReplicas="ready", replicas="created")
     if strategy.get("type") == "OnDelete":
         return waiting or _READY
     partition = _number(_part(strategy, "rollingUpdate"), "partition", -1)
-    if waiting := waiting or _too_many(status, wanted):
+    if waiting := waiting or _too_many(status, desired):
         return _in_progress(waiting.message + _advice_on_outdated_pod(obj, status, partition))
     if partition >= 0:
-        return _too_few(status, wanted - partition, updatedReplicas="updated") or _READY
-    if _number(status, "currentReplicas") < wanted or status.get("currentRevision") != status.get("updateRevision"):
-        return _too_few(status, wanted, updatedReplicas="updated") or _in_progress("the rollout has not finished")
+        return _too_few(status, desired - partition, updatedReplicas="updated") or _READY
+    if _number(status, "currentReplicas") < desired or status.get("currentRevision") != status.get("updateRevision"):
+        return _too_few(status, desired, updatedReplicas="updated") or _in_progress("the rollout has not finished")
     return _READY
 
 
@@ -170,17 +170,17 @@ def _replica_failure(status: Fields) -> Readiness | None:
     return _in_progress(_explain(condition)) if _is_true(condition) else None
 
 
-def _too_few(status: Fields, wanted: int, **states: str) -> Readiness | None:
-    """Report the first count that is below `wanted`. `states` maps fields of the status to what they count."""
+def _too_few(status: Fields, desired: int, **states: str) -> Readiness | None:
+    """Report the first count that is below `desired`. `states` maps fields of the status to what they count."""
     for field, state in states.items():
-        if (count := _number(status, field)) < wanted:
-            return _in_progress(f"{count} of {wanted} replicas are {state}")
+        if (count := _number(status, field)) < desired:
+            return _in_progress(f"{count} of {desired} replicas are {state}")
     return None
 
 
-def _too_many(status: Fields, wanted: int) -> Readiness | None:
-    extra = _number(status, "replicas") - wanted
-    return _in_progress(f"{extra} of {wanted + extra} replicas have yet to be removed") if extra > 0 else None
+def _too_many(status: Fields, desired: int) -> Readiness | None:
+    extra = _number(status, "replicas") - desired
+    return _in_progress(f"{extra} of {desired + extra} replicas have yet to be removed") if extra > 0 else None
 
 
 def _job(obj: Fields, status: Fields) -> Readiness:

@@ -12,7 +12,7 @@ from informers.objects.models import from_object, kind_of
 from pysedna.controller.arguments import expect
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.readiness import Readiness, readiness
-from pysedna.controller.children.retries import Refusal
+from pysedna.controller.children.retries import FailedWrite
 from pysedna.controller.errors import TemporaryError
 from pysedna.controller.reconcile.watches import Owns
 
@@ -30,7 +30,7 @@ Child: TypeAlias = _Model | Mapping[str, Any]
 
 @dataclass(slots=True)
 class Outcome:
-    """What has become of a child that was named.
+    """What has become of a desired child.
 
     :param stored: None if it does not exist, or has another owner
     :param waiting: why it has not been written yet
@@ -70,14 +70,14 @@ class Children:
 
     ``children[Deployment]`` is the only child of a kind, and ``children[Deployment, "web"]`` the one with that name or
     "namespace/name". Both raise KeyError unless there is exactly one. A child may not exist before its stage is
-    reached; `get` returns None then. Iteration yields `informers.Object` values, in the order in which they were named.
+    reached; `get` returns None then. Iteration yields `informers.Object` values, in the order in which they were given.
 
-    :param outcomes: one for each child that was named
-    :param refusals: with ``check=False``, the writes and deletions that have failed; kept as an attribute
+    :param outcomes: one for each desired child
+    :param failed_writes: with ``check=False``, the writes and deletions that have failed; kept as an attribute
     """
 
-    def __init__(self, outcomes: Sequence[Outcome], refusals: Sequence[Refusal] = ()) -> None:
-        self.refusals = refusals
+    def __init__(self, outcomes: Sequence[Outcome], failed_writes: Sequence[FailedWrite] = ()) -> None:
+        self.failed_writes = failed_writes
         self._outcomes = outcomes
         self._objects = [outcome.stored for outcome in outcomes if outcome.stored is not None]
 
@@ -119,10 +119,10 @@ class Children:
         :param name: a name or "namespace/name"; may be omitted for the only child of a kind
         :raises KeyError: several children match
         """
-        wanted = kind_of(kind)
-        found = self._index.get((*wanted, name), [])
+        desired = kind_of(kind)
+        found = self._index.get((*desired, name), [])
         if len(found) > 1:
-            what = f"{wanted.kind} {name}".rstrip()
+            what = f"{desired.kind} {name}".rstrip()
             raise KeyError(f"expected one child {what}, found {len(found)}; select one with children[kind, name]")
         if not found:
             return None

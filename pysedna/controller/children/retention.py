@@ -1,4 +1,4 @@
-"""Which children may be deleted, and when: (owner, wanted, stored) -> what to delete and what is left. Pure."""
+"""Which children may be deleted, and when: (owner, desired, stored) -> what to delete and what is left. Pure."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 from informers import ApiError, Object
 from pysedna.controller.children import marks
+from pysedna.controller.children.desired import Desired, addresses, references
 from pysedna.controller.children.marks import ChildId, Owner, Relation
 from pysedna.controller.children.order import CRD, Wave, defined_kind, is_custom_group, wave_of, waves
-from pysedna.controller.children.wanted import Wanted, addresses, references
 from pysedna.controller.reconcile.watches import Owns
 
 KEEP, _HELM_POLICY = KEEP_ANNOTATIONS = ("pysedna.io/keep", "helm.sh/resource-policy")
@@ -24,7 +24,7 @@ _TAKEN = re.compile(r"already|exceeded quota|in use")  # as for a node port, a q
 class Retention(enum.Enum):
     """When a child is deleted."""
 
-    PRUNE = "when it is no longer named"
+    PRUNE = "when it is no longer desired"
     WITH_OWNER = "only with its owner"
     KEEP = "never"
 
@@ -45,7 +45,7 @@ class Stored(NamedTuple):
 
 
 class Unwritten(NamedTuple):
-    """A wanted child that is not as it should be, because of `error` or because it depends on one that has one."""
+    """A desired child that is not as it should be, because of `error` or because it depends on one that has one."""
 
     id: ChildId
     stored: Object | None
@@ -67,10 +67,10 @@ def retention(child: ChildId, owns: Owns, annotations: Mapping[str, str]) -> Ret
     return Retention.PRUNE if prune else Retention.WITH_OWNER
 
 
-def keep_namespaces(stages: list[list[Wanted]], stored: Callable[[], Iterable[Stored]]) -> list[list[Wanted]]:
+def keep_namespaces(stages: list[list[Desired]], stored: Callable[[], Iterable[Stored]]) -> list[list[Desired]]:
     """Mark the Namespaces of the children that are kept to be kept too. Deleting one would delete all that is in it.
 
-    :param stored: returns the existing children, which may have been annotated by hand or no longer be named
+    :param stored: returns the existing children, which may have been annotated by hand or no longer be desired
     """
     children = [child for stage in stages for child in stage]
     if not any(child.id[:2] == _NAMESPACE for child in children):
@@ -79,7 +79,7 @@ def keep_namespaces(stages: list[list[Wanted]], stored: Callable[[], Iterable[St
     kept = {c.id.key.namespace for c in children if retention(c.id, c.owns, annotations[c.id]) is Retention.KEEP}
     kept |= {child.obj.namespace for child in stored() if child.retention is Retention.KEEP}
 
-    def marked(child: Wanted) -> Wanted:
+    def marked(child: Desired) -> Desired:
         if child.id[:2] != _NAMESPACE or child.id.key.name not in kept:
             return child
         metadata = child.manifest["metadata"] | {"annotations": annotations[child.id] | {KEEP: "true"}}
@@ -102,13 +102,13 @@ def is_deletable(child: Object, owner: Owner) -> bool:
     return relation is Relation.OWN or (relation is Relation.HANDED_OVER and bool(owner.adopt) and not is_shared)
 
 
-def prunable(owner: Owner, unnamed: Iterable[Stored], others: Iterable[Stored]) -> tuple[list[Stored], list[Stored]]:
-    """Divide the objects that are no longer named into those to delete, and those to report as left.
+def prunable(owner: Owner, surplus: Iterable[Stored], others: Iterable[Stored]) -> tuple[list[Stored], list[Stored]]:
+    """Divide the objects that are no longer desired into those to delete, and those to report as left.
 
     :param others: the children that stay. A Namespace that has one of them stays too
     """
     delete, left = [], []
-    for child in unnamed:
+    for child in surplus:
         if is_deletable(child.obj, owner) and child.retention is Retention.PRUNE:
             delete.append(child)
         elif child.obj.deletion_timestamp is None and (
@@ -121,10 +121,10 @@ def prunable(owner: Owner, unnamed: Iterable[Stored], others: Iterable[Stored]) 
 
 
 def deletable_now(obsolete: Iterable[Stored], unwritten: Sequence[Unwritten], *, only_obstacles: bool) -> list[Stored]:
-    """Return the children that are no longer named and need not wait for those that could not be written.
+    """Return the children that are no longer desired and need not wait for those that could not be written.
 
     One waits if its successor could not be created, or a child that could not be updated still uses it. It does not if
-    it is an obstacle: a wanted child of its kind was refused for something that it may be holding.
+    it is an obstacle: a desired child of its kind was refused for something that it may be holding.
     """
     blocked = {each.id[:2] for each in unwritten if _is_taken(each.error)}
     missing = [each.id for each in unwritten if each.stored is None]

@@ -2,7 +2,7 @@
 
 The backoff of a controller holds up the whole object, and any event ends it. Here only the refused write waits, and a
 reconcile that comes earlier skips it. So the number of attempts depends on time alone, even if the reconcile reports
-the refusal in a status, which causes the next reconcile.
+the failure in a status, which causes the next reconcile.
 """
 
 from __future__ import annotations
@@ -29,8 +29,8 @@ Request = tuple[Verb, ChildId]
 
 
 @dataclass(frozen=True, slots=True)
-class Refusal:
-    """A write that has failed and will be tried again, see `Children.refusals`.
+class FailedWrite:
+    """A write that has failed and will be tried again, see `Children.failed_writes`.
 
     :param verb: "create", "update" or "delete"
     :param kind: such as "Pod"
@@ -50,7 +50,7 @@ class _Failure(NamedTuple):
     delay: float = 0.0
     tried: float = -math.inf
     due: float = -math.inf
-    refusal: Refusal | None = None
+    write: FailedWrite | None = None
     generation: int = 0  # of the owner
 
 
@@ -87,17 +87,17 @@ class Retries:
         now = self._clock.now()
         for request in (*errors, *untried):
             before, error, (verb, child) = last[request], errors.get(request) or slow[0], request
-            if before.refusal is not None and _error_fingerprint(before.refusal.error) == _error_fingerprint(error):
-                error = before.refusal.error
+            if before.write is not None and _error_fingerprint(before.write.error) == _error_fingerprint(error):
+                error = before.write.error
             delay = min(2 * before.delay, LONGEST_DELAY) or FIRST_DELAY
-            refusal = Refusal(verb, child.kind, child.key, error, bool(before.delay or slow))
+            failed_write = FailedWrite(verb, child.kind, child.key, error, bool(before.delay or slow))
             tried = now if request in errors else before.tried
-            self._failures[request] = _Failure(delay, tried, now + delay, refusal, owner.obj.generation)
+            self._failures[request] = _Failure(delay, tried, now + delay, failed_write, owner.obj.generation)
         return [*errors.values()]
 
-    def refusal(self, owner: Owner, request: Request) -> Refusal | None:
+    def failed_write(self, owner: Owner, request: Request) -> FailedWrite | None:
         """Return why a write has failed; None if it has not."""
-        return self._last(owner, request).refusal
+        return self._last(owner, request).write
 
     def delay(self, owner: Owner, request: Request) -> float:
         """Return the seconds until a write may be sent."""

@@ -27,13 +27,13 @@ from informers import (
 from informers.errors import RequestError
 from informers.objects.views import Json
 from pysedna.controller.children import fights, marks, plan
+from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.marks import Adopt, ChildId, Owner, Relation
 from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.owned import OwnedKinds
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.result import Outcome
-from pysedna.controller.children.retries import Refusal, Request
-from pysedna.controller.children.wanted import Wanted
+from pysedna.controller.children.retries import FailedWrite, Request
 from pysedna.controller.errors import Cancelled, OwnershipConflict, TemporaryError
 from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import get_live
@@ -85,7 +85,7 @@ class ChildWriter:
             self._resources[kind] = self._attempt.client.resource(kind).with_managed_fields()
         return self._resources[kind]
 
-    def with_backoff(self, writes: Mapping[Request, Task], *, check: bool = False) -> dict[Request, Refusal]:
+    def with_backoff(self, writes: Mapping[Request, Task], *, check: bool = False) -> dict[Request, FailedWrite]:
         """Send independent writes, except those that have failed a short while ago. Return those that are not done.
 
         :param check: raise the error of a write that fails now
@@ -95,38 +95,38 @@ class ChildWriter:
         if errors and check:
             raise errors[0]
         self.errors += errors
-        refusals = {request: refusal for request in writes if (refusal := retries.refusal(self.owner, request))}
-        self.delays += [retries.delay(self.owner, request) for request in refusals]
-        return refusals
+        failed_writes = {request: each for request in writes if (each := retries.failed_write(self.owner, request))}
+        self.delays += [retries.delay(self.owner, request) for request in failed_writes]
+        return failed_writes
 
-    def converge(self, wanted: Wanted, outcome: Outcome, *, check: bool) -> None:
-        """Write a child until it is as wanted. `outcome` has its state as far as it is known, and is updated.
+    def converge(self, desired: Desired, outcome: Outcome, *, check: bool) -> None:
+        """Write a child until it is as desired. `outcome` has its state as far as it is known, and is updated.
 
         :param check: the option of `Context.apply_children`
         """
-        resource, first = self.resource(wanted.kind), True
-        if plan.needs_finalizer(self.owner, wanted):
+        resource, first = self.resource(desired.kind), True
+        if plan.needs_finalizer(self.owner, desired):
             self.add_finalizer()
         for _ in range(_WRITES):
-            if (write := plan.next_write(self.owner, wanted, outcome.stored)) is None:
+            if (write := plan.next_write(self.owner, desired, outcome.stored)) is None:
                 return
-            if first and (delay := self.memory.fights.delay(self.owner, wanted.id, write)):
+            if first and (delay := self.memory.fights.delay(self.owner, desired.id, write)):
                 self.delays.append(delay)
-                outcome.waiting, outcome.is_slowed = fights.describe(wanted.id, write), True
+                outcome.waiting, outcome.is_slowed = fights.describe(desired.id, write), True
                 return
             before = outcome.stored
             try:
-                sent, outcome.stored = self._send_or_clear(wanted, before, write)
+                sent, outcome.stored = self._send_or_clear(desired, before, write)
             except (AlreadyExistsError, ConflictError, NotFoundError) as error:
                 if isinstance(error, NotFoundError) and outcome.stored is None:
                     raise  # its namespace does not exist
-                if wanted.edit and not check:
-                    raise Cancelled(f"{wanted.id} has changed since the reconcile read it") from error
-                if wanted.edit:
+                if desired.edit and not check:
+                    raise Cancelled(f"{desired.id} has changed since the reconcile read it") from error
+                if desired.edit:
                     raise  # the edit was made to an older version: the reconcile has to decide again
                 if write.verb == "restored":  # the other controller may be faster than we are
-                    self._count(wanted.id, write)
-                was_missing, outcome.stored = outcome.stored is None, get_live(resource, wanted.id.key)
+                    self._count(desired.id, write)
+                was_missing, outcome.stored = outcome.stored is None, get_live(resource, desired.id.key)
                 if was_missing and outcome.stored is None and not check:
                     raise  # not a stale cache: a quota or a webhook answers with a conflict
                 continue
@@ -135,13 +135,13 @@ class ChildWriter:
                 and outcome.stored is not None
                 and before.resource_version == outcome.stored.resource_version
             ):
-                self.memory.fights.rest(wanted.id)  # the server only spells the value differently
+                self.memory.fights.rest(desired.id)  # the server only spells the value differently
             elif first:
-                self._count(wanted.id, write)
+                self._count(desired.id, write)
             if sent.last or (sent.method == "apply" and not _has_managers(outcome.stored)):
                 return
             first = False
-        raise TemporaryError(f"{wanted.id} could not be written, because another client keeps changing it")
+        raise TemporaryError(f"{desired.id} could not be written, because another client keeps changing it")
 
     def remove(self, child: Object, decide: Callable[[Object], Write | None]) -> Object | None:
         """Send the deletion or release that `decide` returns for `child`, or for a newer state. Return what is left."""
@@ -191,36 +191,36 @@ class ChildWriter:
     def _owners(self) -> Resource:
         return self._attempt.client.resource(self.owner.obj.api_version, self.owner.obj.kind)
 
-    def _send_or_clear(self, wanted: Wanted, stored: Object | None, write: Write) -> tuple[Write, Object | None]:
+    def _send_or_clear(self, desired: Desired, stored: Object | None, write: Write) -> tuple[Write, Object | None]:
         """Send `write` or, if it is refused, what clears the way for it. Return which one it was, and the child."""
         if write.takes and stored is not None:
             self._check_takeover(stored, write.takes)
         try:
-            return write, self._send(wanted.kind, wanted.id, write)
+            return write, self._send(desired.kind, desired.id, write)
         except RequestError as error:
-            if error.maybe_applied and stored is None and not self.owner.can_be_referenced(wanted.id.key.namespace):
-                self.memory.unanswered[wanted.id] = wanted.kind
+            if error.maybe_applied and stored is None and not self.owner.can_be_referenced(desired.id.key.namespace):
+                self.memory.unanswered[desired.id] = desired.kind
             if not isinstance(error, ApiError):
                 raise
-            if stored is None and not wanted.owns.strict and "failed to create typed patch object" in error.message:
+            if stored is None and not desired.owns.strict and "failed to create typed patch object" in error.message:
                 write = replace(write, method="create", body=plan.with_version(write.body, {"resourceVersion": ""}))
-                return write, self._send(wanted.kind, wanted.id, write)
+                return write, self._send(desired.kind, desired.id, write)
             if stored is None or write.method != "apply":
                 raise
-            remedy = plan.after_refusal(self.owner, wanted, stored, write, error)
+            remedy = plan.after_rejection(self.owner, desired, stored, write, error)
             if remedy is None:
                 raise
         if remedy.method == "apply":
-            return self._send_or_clear(wanted, stored, remedy)
+            return self._send_or_clear(desired, stored, remedy)
         if remedy.method == "delete":  # if admission changes an immutable field in every update, this is refused too
-            self.resource(wanted.kind).patch(stored.key, {}, dry_run=True)
-        self._check_valid(wanted, stored)
-        return remedy, self._send(wanted.kind, wanted.id, remedy)
+            self.resource(desired.kind).patch(stored.key, {}, dry_run=True)
+        self._check_valid(desired, stored)
+        return remedy, self._send(desired.kind, desired.id, remedy)
 
-    def _check_valid(self, wanted: Wanted, stored: Object) -> None:
+    def _check_valid(self, desired: Desired, stored: Object) -> None:
         """Raise unless the server would create the manifest if `stored` were gone. No other change can help then."""
         try:
-            self.resource(wanted.kind).create(plan.dry_run_body(self.owner, wanted, stored), dry_run=True)
+            self.resource(desired.kind).create(plan.dry_run_body(self.owner, desired, stored), dry_run=True)
         except ApiError as error:
             if not plan.may_be_name_or_quota_clash(error):
                 raise

@@ -303,7 +303,7 @@ class Manager:
         :param name: also names the field manager, the finalizer and the children's label, so keep it stable. By
             default the manager's name, the kind and its group, such as "shop.app.example.com"
         :param adopt: take over from an earlier operator or Helm. An object without another owner becomes a child when
-            it is named, and one with a reference to the owner is a child already. All objects of `owns` are cached
+            it is desired, and one with a reference to the owner is a child already. All objects of `owns` are cached
             then. "controlled" takes only the objects whose controller reference names the owner
         :param former_finalizers: those of an earlier operator, which count as that of this reconciler
         :param report_status: False adds nothing to the status, if it belongs to another program or has its own rules

@@ -1,4 +1,4 @@
-"""`Run`: the steps of one reconcile of an object. Call the function, delete what it has not named, write the status."""
+"""`Run`: the steps of one reconcile of an object. Call the function, delete surplus children, write the status."""
 
 from __future__ import annotations
 
@@ -110,7 +110,7 @@ class Run:
         try:
             result = self._call(function)
         except Exception as error:
-            if error is self._children.error:  # all children were named, so an old one may make room for a new one
+            if error is self._children.error:  # all children are known, so an old one may make room for a new one
                 self._children.prune()
             raise
         self._children.prune()
@@ -271,12 +271,12 @@ class Run:
         self._attempt.recorder.event(obj, "Warning", *failure)
         if not is_temporary(error):
             self._record.verdict = failure
-        refusal = self._try(lambda: self._write_status(failure))
-        if refusal is not None and not is_temporary(refusal):
+        write_error = self._try(lambda: self._write_status(failure))
+        if write_error is not None and not is_temporary(write_error):
             base = self._draft.base  # the function's status may be what is wrong
-            refusal = self._try(lambda: self._write_status(failure, Change(base, base)))
-        if refusal is not None and isinstance(error, TerminalError):
-            raise refusal  # otherwise there would be no further attempt
+            write_error = self._try(lambda: self._write_status(failure, Change(base, base)))
+        if write_error is not None and isinstance(error, TerminalError):
+            raise write_error  # otherwise there would be no further attempt
 
     def _save_changes(self) -> None:
         if (change := self._change()).old != change.new:
@@ -285,11 +285,11 @@ class Run:
     def _try(self, write: Callable[[], None]) -> Exception | None:
         try:
             write()
-        except (InformersError, ControllerError, NotLeading, TypeError) as refusal:
-            level = logging.DEBUG if self._record.status_error is type(refusal) else logging.WARNING
-            self._record.status_error = type(refusal)
-            self._attempt.log.log(level, "cannot write the status: %s", self._redacted(str(refusal)))
-            return refusal
+        except (InformersError, ControllerError, NotLeading, TypeError) as write_error:
+            level = logging.DEBUG if self._record.status_error is type(write_error) else logging.WARNING
+            self._record.status_error = type(write_error)
+            self._attempt.log.log(level, "cannot write the status: %s", self._redacted(str(write_error)))
+            return write_error
         return None
 
     def _redacted(self, text: str) -> str:

@@ -48,7 +48,7 @@ class Report:
     """What the library has to say after a reconcile.
 
     :param ready: None leaves the condition as it is, unless it reports an earlier failure
-    :param left: the children that are no longer named but stay; None if that is not known
+    :param left: the children that are no longer desired but stay; None if that is not known
     """
 
     reconciler: str
@@ -69,7 +69,7 @@ def worst(verdicts: Iterable[Verdict]) -> Verdict | None:
 
 def describe_left(children: Sequence[ChildId]) -> str:
     """Return the message about children that are left."""
-    return f"no longer named, but not deleted: {name_some(children)}"
+    return f"no longer desired, but not deleted: {name_some(children)}"
 
 
 def with_report(
@@ -156,7 +156,7 @@ def _with_left(conditions: list[Json], report: Report) -> list[Json]:
     if not report.left:
         return [condition for condition in conditions if condition is not present]
     message = describe_left(report.left) + signature
-    return _with(conditions, {"type": CHILDREN_LEFT, "status": "True", "reason": "NoLongerNamed", "message": message})
+    return _with(conditions, {"type": CHILDREN_LEFT, "status": "True", "reason": "NoLongerDesired", "message": message})
 
 
 def _with(conditions: list[Json], new: Json) -> list[Json]:

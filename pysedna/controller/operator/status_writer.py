@@ -126,10 +126,10 @@ class StatusWriter:
         stored = status_of(current)
         fields, now = self.fields - {status.GENERATION}, rfc3339(time.time())
         changed = with_changes(stored, before, after)
-        wanted = status.with_report(changed, stored, None, fields=fields, generation=current.generation, now=now)
-        if before == after or wanted == stored:
+        desired = status.with_report(changed, stored, None, fields=fields, generation=current.generation, now=now)
+        if before == after or desired == stored:
             return current
-        patch = {"metadata": {"resourceVersion": current.resource_version}, "status": merge_patch(stored, wanted)}
+        patch = {"metadata": {"resourceVersion": current.resource_version}, "status": merge_patch(stored, desired)}
         subresource = "status" if "status" in resource.info().subresources else None
         return resource.patch(current.key, patch, subresource=subresource, field_manager=self._name)
 
@@ -153,16 +153,16 @@ class StatusWriter:
             current = draft.current
             stored = status_of(current)
             latest = report and report()
-            wanted = _wanted(draft, stored, change, latest, fields, has_subresource=subresource is not None)
-            if wanted == stored:
+            desired = _desired(draft, stored, change, latest, fields, has_subresource=subresource is not None)
+            if desired == stored:
                 return
             version = {"resourceVersion": current.resource_version} if attempt < _CHECKED_WRITES else {}
-            patch = {"metadata": {"uid": current.uid, **version}} | merge_patch({"status": stored}, {"status": wanted})
+            patch = {"metadata": {"uid": current.uid, **version}} | merge_patch({"status": stored}, {"status": desired})
             send = partial(resource.patch, current.key, patch, subresource=subresource, field_manager=self._name)
             try:
                 draft.current = self._versions.write(current, send) if version else send()
-                self._drop_pruned_fields(wanted, draft.current)
-                if status.is_ours(status.ready_of(wanted)):
+                self._drop_pruned_fields(desired, draft.current)
+                if status.is_ours(status.ready_of(desired)):
                     self._withdraw_unrecognizable(resource, draft)
                 return
             except (ConflictError, NotFoundError):
@@ -181,16 +181,16 @@ class StatusWriter:
             others = [condition for condition in stored[status.CONDITIONS] if condition is not ready]
             self._write(resource, draft, Change(stored, stored | {status.CONDITIONS: others}), None, ())
 
-    def _drop_pruned_fields(self, wanted: Json, written: Object) -> None:
+    def _drop_pruned_fields(self, desired: Json, written: Object) -> None:
         stored = written.get("status") or {}
-        self.fields -= wanted.keys() - stored.keys()
+        self.fields -= desired.keys() - stored.keys()
         if status.CONDITION_GENERATION in self.fields and status.CONDITIONS in self.fields:
-            sent, kept = (_has_generation(each.get(status.CONDITIONS)) for each in (wanted, stored))
+            sent, kept = (_has_generation(each.get(status.CONDITIONS)) for each in (desired, stored))
             if sent and not kept:
                 self.fields -= {status.CONDITION_GENERATION}
 
 
-def _wanted(
+def _desired(
     draft: Draft, stored: Json, change: Change, report: Report | None, fields: Collection[str], *, has_subresource: bool
 ) -> Json:
     changed = change.new if stored == draft.base else rebase(change.old, change.new, stored)
@@ -202,8 +202,8 @@ def _wanted(
     fields -= {status.CONDITION_GENERATION}
     if _content(draft.current) != _content(draft.obj):
         return dated(fields=fields, generation=draft.obj.generation)
-    wanted = dated(fields=fields, generation=draft.current.generation)
-    return wanted if wanted == stored else dated(fields=fields, generation=draft.current.generation + 1)
+    desired = dated(fields=fields, generation=draft.current.generation)
+    return desired if desired == stored else dated(fields=fields, generation=draft.current.generation + 1)
 
 
 def _refused(error: InvalidError) -> set[str]:

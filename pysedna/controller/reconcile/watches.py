@@ -65,7 +65,7 @@ class Owns(CacheOptions):
     :param update: with False, `Context.apply_children` creates such a child but never changes its content. Edits of
         the metadata of one from `Context.children` are still written
     :param replace: delete a child and create it again if its manifest changes an immutable field, as in a Job
-    :param prune: whether a child is deleted when it is no longer named. By default it is, unless it may hold data: a
+    :param prune: whether a child is deleted when it is no longer desired. By default it is, unless it may hold data: a
         claim, a volume, a Namespace, a CRD, or a Secret with ``update=False``
     :param keep: whether a child is never deleted, not even with its owner. By default only a CRD is kept. The
         annotation ``pysedna.io/keep`` ("true" or "false") or ``helm.sh/resource-policy: keep`` decides for one child

@@ -66,7 +66,7 @@ def test_each_write_is_logged_with_its_cause_and_a_deletion_is_an_event(
         "restored Deployment default/a (kubectl-edit changed spec.replicas)",
         "restored Deployment default/a (its label or owner reference was out of date)",
         "updated Deployment default/a (its manifest has changed)",
-        "deleted Deployment default/a (it is no longer named)",
+        "deleted Deployment default/a (it is no longer desired)",
     ]
     assert [*map(str, programs.recorder.events)] == [f"Normal ChildDeleted {caplog.messages[-1].partition(': ')[2]}"]
 

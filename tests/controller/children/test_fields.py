@@ -58,7 +58,7 @@ def test_a_loss_names_the_last_manager_of_the_field() -> None:
 
 
 @pytest.mark.parametrize(
-    ("obj", "unnamed", "expected"),
+    ("obj", "all_content", "expected"),
     [
         pytest.param(stored(entry("helm", "a", "b")), True, {"us": "a b"}, id="new manifest"),
         pytest.param(stored(entry("helm", "a", "b")), False, {"us": "a"}, id="same manifest"),
@@ -70,8 +70,8 @@ def test_a_loss_names_the_last_manager_of_the_field() -> None:
         pytest.param(stored(entry("us", "a"), entry("before-first-apply", "b")), True, {"us": "a b"}, id="reset"),
     ],
 )
-def test_only_the_fields_of_former_writers_are_inherited(obj: Json, unnamed: bool, expected: Json | None) -> None:
-    assert managers(fields.inherit(obj, MANIFEST, "us", unnamed=unnamed)) == expected
+def test_only_the_fields_of_former_writers_are_inherited(obj: Json, all_content: bool, expected: Json | None) -> None:
+    assert managers(fields.inherit(obj, MANIFEST, "us", all_content=all_content)) == expected
 
 
 def test_releasing_the_replicas_leaves_no_ownership_of_the_whole_spec() -> None:

@@ -348,13 +348,13 @@ class Cluster(RuleBasedStateMachine):
                 done = {"phase": "Done", "revision": app["spec"]["revision"]}
                 self.expect(app.get("status", {}).get(program.name) == done, app, "is not done")
                 for part in program.parts(app):
-                    self.judge_named(app, part)
+                    self.judge_desired(app, part)
         edited = self.excused | {origin.owner for origin in self.origins.values() if origin.edited}
         for uid, origin in self.origins.items():
             if uid in self.objects and origin.owner not in edited:
-                self.judge_if_unnamed(self.objects[uid], origin)
+                self.judge_if_surplus(self.objects[uid], origin)
 
-    def judge_named(self, app: Json, part: str) -> None:
+    def judge_desired(self, app: Json, part: str) -> None:
         found = [obj for obj in self.objects.values() if is_part(obj, app, part)]
         self.expect(found, app, f"has no {part}")
         for child in found:
@@ -365,7 +365,7 @@ class Cluster(RuleBasedStateMachine):
             if part not in ("password", "data", "role"):
                 self.expect(settings_in(child) == settings_of(app), child, f"has {settings_in(child)}")
 
-    def judge_if_unnamed(self, child: Json, origin: Origin) -> None:
+    def judge_if_surplus(self, child: Json, origin: Origin) -> None:
         app, program = self.objects.get(origin.owner), self.programs[origin.program]
         if app is None:
             stays = origin.part == "kept" or self.endings[origin.owner] in ("Orphan", "lost")

@@ -9,9 +9,9 @@ import pytest
 from informers import Object, ObjectKey
 from pysedna.controller import Owns
 from pysedna.controller.children import retention
+from pysedna.controller.children.desired import desired
 from pysedna.controller.children.marks import CONTROLLER, ChildId, Owner
 from pysedna.controller.children.retention import KEEP, Retention, Stored, Unwritten
-from pysedna.controller.children.wanted import wanted
 from tests.controller.builders import make_object
 
 OWNER = Owner(make_object("app", kind="App"), "shop")
@@ -68,7 +68,7 @@ def test_a_namespace_is_not_pruned_while_a_child_in_it_stays() -> None:
 def test_the_namespace_of_a_kept_child_is_marked_to_be_kept() -> None:
     def named(kind: tuple[str, str], metadata: dict[str, Any]) -> Any:
         manifest = {"apiVersion": kind[0], "kind": kind[1], "metadata": metadata}
-        return wanted(manifest, OWNER, Owns(kind), namespaced=kind != NAMESPACE)
+        return desired(manifest, OWNER, Owns(kind), namespaced=kind != NAMESPACE)
 
     namespaces = [named(NAMESPACE, {"name": name}) for name in ("a", "b")]
     contents = [named(MAP, {"namespace": "a", "annotations": {HELM: "keep"}}), named(MAP, {"namespace": "b"})]

@@ -6,7 +6,7 @@ import pytest
 
 from informers import ForbiddenError, Object, ObjectKey
 from pysedna.controller import Owns, TemporaryError
-from pysedna.controller.children import wanted
+from pysedna.controller.children import desired
 from pysedna.controller.children.fights import ROUNDS, Fights
 from pysedna.controller.children.marks import ChildId, Owner
 from pysedna.controller.children.plan import CHANGED, Write
@@ -42,7 +42,7 @@ def test_any_number_of_refused_writes_wait_until_their_children_are_gone() -> No
     retries.send(OWNER, dict.fromkeys(requests, refuse), one_by_one)
     assert all(retries.delay(OWNER, request) for request in requests)
     retries.retain(children[:1])
-    assert [request for request in requests if retries.refusal(OWNER, request)] == requests[:1]
+    assert [request for request in requests if retries.failed_write(OWNER, request)] == requests[:1]
 
 
 def test_looking_up_each_child_walks_through_them_once(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -62,7 +62,7 @@ def test_a_child_is_searched_for_references_once_however_many_others_fail(monkey
     searched: list[Any] = []
     client = FakeClient(kinds=[APP])
     client.fail_next("patch", "ConfigMap", ForbiddenError("no"), times=5)
-    monkeypatch.setattr(wanted, "_names", names)
+    monkeypatch.setattr(desired, "_names", names)
     with pytest.raises(ForbiddenError):
         App(client).apply([*(child(MAP, name) for name in "abcde"), child(POD, spec=pod_spec())])
     assert searched.count(pod_spec()) == 1

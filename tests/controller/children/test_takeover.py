@@ -159,7 +159,7 @@ def test_an_edit_between_the_restore_and_the_first_reconcile_is_undone(site: Sit
     assert elsewhere.get(MAP)["data"] == {"a": "1", "b": "1"}
 
 
-def test_a_restored_child_that_is_not_named_is_reported_and_stays(site: Site, elsewhere: Site) -> None:
+def test_a_restored_child_that_is_not_desired_is_reported_and_stays(site: Site, elsewhere: Site) -> None:
     site.apply([child(MAP)], [MAP])
     for kind in (MAP, APP):
         elsewhere.restore(site.get(kind))
@@ -293,11 +293,11 @@ def test_a_kept_child_outlives_its_owner_and_returns_to_the_next_one(site: Site,
     assert site.get(MAP).annotations["pysedna.io/owner-uid"] == app.uid
 
 
-@pytest.mark.parametrize("how", ["annotated by hand", "no longer named"])
+@pytest.mark.parametrize("how", ["annotated by hand", "no longer desired"])
 def test_a_namespace_outlives_its_owner_if_a_child_in_it_does(how: str) -> None:
     tenant, namespace, keep = ("v1", "Node"), ("v1", "Namespace"), {"annotations": {"pysedna.io/keep": "true"}}
     client = FakeClient(child(tenant))
-    children = [child(namespace), child(MAP, {"namespace": "a"} | (keep if how == "no longer named" else {}))]
+    children = [child(namespace), child(MAP, {"namespace": "a"} | (keep if how == "no longer desired" else {}))]
 
     def reconcile(node: Json, context: Context) -> None:
         context.apply_children(children)

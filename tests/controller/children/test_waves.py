@@ -157,8 +157,8 @@ def test_kinds_are_written_in_waves_and_deleted_in_reverse_order(app: App) -> No
     webhook = child(("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration"))
     children = [child(("v1", "Namespace")), child(MAP), workload(), webhook]
     kinds = [(each["apiVersion"], each["kind"]) for each in children]
-    for named in (children[::-1], []):
-        app.reconcile(naming(named), *(Owns(kind, prune=True) for kind in kinds))
+    for given in (children[::-1], []):
+        app.reconcile(naming(given), *(Owns(kind, prune=True) for kind in kinds))
     order = [kind for _, kind in kinds]
     assert [write.kind for write in client.writes if write.kind != "App"] == [*order, *reversed(order)]
 

@@ -9,11 +9,11 @@ from informers import LabelSelector, Object, SharedInformerFactory
 from informers.objects.models import kind_of
 from pysedna.controller import Cancelled, Manager, OwnershipConflict, Owns, Watch
 from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.desired import desired
 from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.owned import OwnedKinds
 from pysedna.controller.children.plan import body_of
 from pysedna.controller.children.retention import Stored, deletion_order, to_finalize
-from pysedna.controller.children.wanted import wanted
 from pysedna.controller.children.writer import Engine
 from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import Cache
@@ -54,9 +54,9 @@ def children(client: FakeClient) -> ChildSet:
 
 
 @pytest.mark.parametrize("change", ["replaced", "orphaned"])
-@pytest.mark.parametrize("named", [[], [CHANGED]])
+@pytest.mark.parametrize("given", [[], [CHANGED]])
 def test_a_child_that_is_no_longer_ours_is_not_touched(
-    client: FakeClient, children: ChildSet, change: str, named: list[Any]
+    client: FakeClient, children: ChildSet, change: str, given: list[Any]
 ) -> None:
     maps = client.resource(MAP)
     if change == "orphaned":
@@ -66,7 +66,7 @@ def test_a_child_that_is_no_longer_ours_is_not_touched(
         maps.delete("default/child")
         stored = maps.create(CHILD)
     with suppress(OwnershipConflict, Cancelled):
-        children.apply([named], prune=True)
+        children.apply([given], prune=True)
         children.prune()
     assert maps.get("default/child") == stored
 
@@ -94,7 +94,7 @@ def test_a_child_that_is_built_from_its_stored_state_is_up_to_date(client: FakeC
     [
         (CHILD, "expected a list or a generator"),
         ([{"data": {}}], "with apiVersion and kind"),
-        ([CHANGED, CHILD], "default/child is named twice"),
+        ([CHANGED, CHILD], "default/child is listed twice"),
         ([CHANGED, {**CHILD, "kind": "Secret"}], "does not own v1 Secret: add it to owns"),
         ([{**CHILD, "metadata": {"generateName": "a-"}}], "needs a metadata.name"),
         ([CHANGED, {**CHILD, "metadata": {"lables": {}}}], "unknown field metadata.lables; expected name, "),
@@ -110,25 +110,25 @@ def test_a_mistake_is_explained_before_anything_is_written(
     assert len(client.writes) == writes
 
 
-@pytest.mark.parametrize("named", [[], [CHANGED]])
+@pytest.mark.parametrize("given", [[], [CHANGED]])
 def test_the_child_of_an_owner_that_has_left_the_shard_is_not_touched(
-    client: FakeClient, children: ChildSet, named: list[Any]
+    client: FakeClient, children: ChildSet, given: list[Any]
 ) -> None:
     stale = snapshot(client, children.owner.obj, Shard(LabelSelector.parse("!shard")))
     client.resource(MAP).patch("default/owner", {"metadata": {"labels": {"shard": "b"}}})
     before = client.stored(*MAP)
-    if not named:
+    if not given:
         stale.apply([[]], prune=True)
     with pytest.raises(Cancelled, match="has left the shard"):
-        stale.apply([named], prune=True) if named else stale.prune()
+        stale.apply([given], prune=True) if given else stale.prune()
     assert client.stored(*MAP) == before
 
 
 def test_a_new_webhook_waits_for_the_objects_whose_definition_is_being_established() -> None:
     """Its server does not run yet, so it would refuse them."""
     hook = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration"}
-    named = [hook, widget(), widget_definition()]
-    kinds = [(each["apiVersion"], each["kind"]) for each in named]
+    given = [hook, widget(), widget_definition()]
+    kinds = [(each["apiVersion"], each["kind"]) for each in given]
     client = FakeClient({**CHILD, "metadata": {"name": "owner", "namespace": "default"}})
     established = False
 
@@ -144,7 +144,7 @@ def test_a_new_webhook_waits_for_the_objects_whose_definition_is_being_establish
             return answer if established else answer.replace(b"Established", b"Installing")
 
     def setup(manager: Manager) -> None:
-        manager.reconciler(MAP, lambda _, context: context.apply_children(named) and None, owns=kinds)
+        manager.reconciler(MAP, lambda _, context: context.apply_children(given) and None, owns=kinds)
 
     reconcile_once(setup, client.wrap(Installing), "default/owner", rbac=False)
     assert [len(client.stored(*kind)) for kind in kinds] == [0, 0, 1]
@@ -184,13 +184,13 @@ def conversion(bundle: str) -> dict[str, Any]:
 def test_a_placeholder_is_left_to_the_controller_that_fills_it_in(
     children: ChildSet, manifest: dict[str, Any], field: str, is_applied: bool
 ) -> None:
-    child = wanted(manifest, children.owner, Owns(MAP), namespaced=False)
+    child = desired(manifest, children.owner, Owns(MAP), namespaced=False)
     assert (repr(field) in repr(child.manifest)) is is_applied
 
 
 def test_custom_objects_of_a_reserved_group_are_deleted_before_their_controller(children: ChildSet) -> None:
     def stored(api_version: str, kind: str, **content: Any) -> Stored:
-        manifest = wanted({"apiVersion": api_version, "kind": kind, **content}, owner, Owns(MAP), namespaced=True)
+        manifest = desired({"apiVersion": api_version, "kind": kind, **content}, owner, Owns(MAP), namespaced=True)
         body = body_of(owner, manifest, None)
         return Stored(Object.from_dict(body | {"metadata": body["metadata"] | {"uid": kind}}), Owns(MAP))
 

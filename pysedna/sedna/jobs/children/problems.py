@@ -9,7 +9,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from informers.errors import ApiError, BadRequestError, ForbiddenError, InvalidError
-from pysedna.controller import OwnershipConflict, Refusal
+from pysedna.controller import FailedWrite, OwnershipConflict
 
 INVALID_SPEC = "InvalidSpec"
 NO_TRAINING_WORKERS = "NoTrainingWorkers"
@@ -50,17 +50,17 @@ def combine(results: Iterable[Problem | None]) -> Problem | None:
     return Problem(problems[0].reason, "; ".join(messages))
 
 
-def of_refusal(refusal: Refusal) -> Problem | None:
+def of_failed_write(write: FailedWrite) -> Problem | None:
     """What the status says about a write that has failed. A single failure of the server is not worth reporting."""
-    error = refusal.error
+    error = write.error
     if isinstance(error, OwnershipConflict):
         return Problem(NAME_TAKEN, str(error))
     if isinstance(error, ForbiddenError) and error.has_cause("NamespaceTerminating"):
         return None  # the job is deleted with it
     is_rejected = isinstance(error, ForbiddenError | InvalidError | BadRequestError)
     detail = error.message if isinstance(error, ApiError) else str(error)
-    message = f"cannot {refusal.verb} {refusal.kind} {refusal.key.name}: {detail}"
-    return Problem(REJECTED if is_rejected else SERVER_ERROR, message) if is_rejected or refusal.persistent else None
+    message = f"cannot {write.verb} {write.kind} {write.key.name}: {detail}"
+    return Problem(REJECTED if is_rejected else SERVER_ERROR, message) if is_rejected or write.persistent else None
 
 
 def no_autoscaling(names: Iterable[str]) -> Problem | None:

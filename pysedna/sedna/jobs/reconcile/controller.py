@@ -17,7 +17,7 @@ from informers import Event, NotFoundError, Object, ObjectKey
 from informers.errors import ConflictError, InformersError
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, GroupVersionKind
 from informers.objects.timestamps import unix_time
-from pysedna.controller import Cancelled, Children, Context, Controller, Manager, Owns, Refusal, Result, rfc3339
+from pysedna.controller import Cancelled, Children, Context, Controller, FailedWrite, Manager, Owns, Result, rfc3339
 from pysedna.sedna.api import JobWorker
 from pysedna.sedna.api.common import MODEL, Base
 from pysedna.sedna.edge import EdgeSink, Key
@@ -48,7 +48,7 @@ _finders: WeakKeyDictionary[Controller, ByJob] = WeakKeyDictionary()
 
 class _Failure(NamedTuple):
     version: tuple[str, int]  # uid and generation of the job
-    refusal: Refusal
+    write: FailedWrite
     delay: float
     due: float
 
@@ -139,11 +139,13 @@ class JobReconciler(Generic[S]):
 
         absent = [(kind, name) for kind, name in new if children.get(kind, name) is None]
         self._report_created(seen, [child for child in new if child not in absent])
-        other = problems.of_refusal(failure.refusal) if failure else None
+        other = problems.of_failed_write(failure.write) if failure else None
         problem = combine([plan.problem, _write_problem(children, absent, job), other])
-        self._report(replace(snapshot, problem=problem), context, is_done=not (children.refusals or absent or failure))
+        self._report(
+            replace(snapshot, problem=problem), context, is_done=not (children.failed_writes or absent or failure)
+        )
         if failure is not None and failure is not earlier:
-            raise failure.refusal.error.with_traceback(None)  # for the log and the metrics
+            raise failure.write.error.with_traceback(None)  # for the log and the metrics
         retry = max(0.0, failure.due - self._clock.now()) if failure else None
         waits = [wait for wait in (plan.requeue_after, retry) if wait is not None]
         return Result(requeue_after=min(waits)) if waits else None
@@ -228,13 +230,13 @@ class JobReconciler(Generic[S]):
                 if plan.is_expired:
                     context.client.resource(self._kind.resource).delete(key, uid=job.uid)
         except InformersError as error:
-            refusal = Refusal("delete", job.kind, key, error, persistent=last is not None)
+            write = FailedWrite("delete", job.kind, key, error, persistent=last is not None)
             if plan.model_status is not None:
-                refusal = replace(refusal, verb="update", kind=MODEL[1], key=plan.model_status[0])
-            if last is not None and _error_fingerprint(last.refusal.error) == _error_fingerprint(error):
-                refusal = replace(refusal, error=last.refusal.error)
+                write = replace(write, verb="update", kind=MODEL[1], key=plan.model_status[0])
+            if last is not None and _error_fingerprint(last.write.error) == _error_fingerprint(error):
+                write = replace(write, error=last.write.error)
             delay = min(2 * last.delay, _RETRY_SECONDS) if last is not None else 1.0
-            self._failed[key] = _Failure(version, refusal, delay, self._clock.now() + delay)
+            self._failed[key] = _Failure(version, write, delay, self._clock.now() + delay)
             return self._failed[key]
         self._failed.pop(key, None)
         return None
@@ -268,8 +270,8 @@ class JobReconciler(Generic[S]):
 
 def _write_problem(children: Children, absent: Sequence[tuple[GroupVersionKind, str]], job: Job[Any]) -> Problem | None:
     """What the status says about the children that are not as they were named."""
-    if children.refusals or not absent:
-        return combine(map(problems.of_refusal, children.refusals))
+    if children.failed_writes or not absent:
+        return combine(map(problems.of_failed_write, children.failed_writes))
     names = ", ".join(f"{kind.kind} {name}" for kind, name in absent)
     return Problem(
         problems.REJECTED,

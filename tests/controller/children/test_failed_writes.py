@@ -7,7 +7,7 @@ import pytest
 
 from informers import ForbiddenError, Object, ObjectKey
 from informers.errors import RequestTimeout
-from pysedna.controller import Context, Refusal, TemporaryError
+from pysedna.controller import Context, FailedWrite, TemporaryError
 from pysedna.controller.children.marks import ChildId, Owner
 from pysedna.controller.children.retries import Request, Retries
 from pysedna.controller.reconcile.request_pool import one_by_one
@@ -36,7 +36,7 @@ def test_a_refused_child_is_returned_and_the_reconcile_goes_on() -> None:
 
     def reconcile(obj: Json, context: Context) -> None:
         children = context.apply_children([child(SECRET), child(MAP)], check=False)
-        obj["status"]["refused"] = [f"{each.verb} {each.kind} {each.key}" for each in children.refusals]
+        obj["status"]["refused"] = [f"{each.verb} {each.kind} {each.key}" for each in children.failed_writes]
 
     client.fail_next("patch", "Secret", ForbiddenError("exceeded quota"))
     with pytest.raises(TemporaryError, match="exceeded quota"):
@@ -55,7 +55,7 @@ def test_the_delay_doubles_up_to_a_minute_and_no_write_is_sent_meanwhile() -> No
         clock.advance(delays[-1])
     assert delays == [1, 2, 4, 8, 16, 32, 60, 60]
     retries.send(owner(), {A: lambda: None}, one_by_one)
-    assert retries.refusal(owner(), A) is None
+    assert retries.failed_write(owner(), A) is None
 
 
 def test_neither_another_child_nor_a_new_spec_has_to_wait() -> None:
@@ -75,7 +75,7 @@ def test_the_error_changes_only_when_its_message_changes(second: str, kept: bool
     seen: list[Any] = []
     for message in ("denied (request 1)", second):
         retries.send(owner(), {A: failing(message)}, one_by_one)
-        seen.append(retries.refusal(owner(), A))
+        seen.append(retries.failed_write(owner(), A))
         clock.advance(1)
     assert (seen[1].error is seen[0].error, seen[0].persistent, seen[1].persistent) == (kept, False, True)
 
@@ -91,9 +91,9 @@ def test_after_a_timeout_the_remaining_writes_are_postponed_and_then_sent_first(
 
     for _ in range(2):
         retries.send(owner(), {A: lambda: hang(A), B: lambda: hang(B)}, one_by_one)
-        refusal = retries.refusal(owner(), B)
-        assert isinstance(refusal, Refusal)
-        assert refusal.persistent
+        failed_write = retries.failed_write(owner(), B)
+        assert isinstance(failed_write, FailedWrite)
+        assert failed_write.persistent
         clock.advance(1)
     assert sent == [A, B]
 

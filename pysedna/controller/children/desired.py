@@ -1,4 +1,4 @@
-"""`Wanted`: a child as a reconcile names it, checked and in a normal form. Pure."""
+"""`Desired`: a child as a reconcile names it, checked and in a normal form. Pure."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _METADATA = frozenset(("name", "generateName", "namespace", *_COPIED, *_SET_BY_S
 
 
 @dataclass(frozen=True, slots=True)
-class Wanted:
+class Desired:
     """A child that a reconcile names.
 
     :param manifest: without marks, status, and the fields that the server sets
@@ -55,7 +55,7 @@ class Wanted:
         return GroupVersionKind(self.manifest["apiVersion"], self.manifest["kind"])
 
 
-def wanted(child: Json, owner: Owner, owns: Owns, *, namespaced: bool, scalable: bool = False) -> Wanted:
+def desired(child: Json, owner: Owner, owns: Owns, *, namespaced: bool, scalable: bool = False) -> Desired:
     """Return `child` with the name and namespace of `owner` unless it has its own. Raises ValueError or TypeError."""
     manifest = _normal({name: value for name, value in child.items() if name != "status"})
     given, kind = manifest.get("metadata") or {}, manifest["kind"]
@@ -91,7 +91,7 @@ def wanted(child: Json, owner: Owner, owns: Owns, *, namespaced: bool, scalable:
         metadata["namespace"] = key.namespace
     if owners:
         metadata["ownerReferences"] = owners
-    return Wanted(child_id, manifest, digest, owns, scalable)
+    return Desired(child_id, manifest, digest, owns, scalable)
 
 
 def references(obj: Json) -> set[Address]:
