@@ -1,4 +1,4 @@
-"""Tells what the author has changed in a manifest from what admission has changed in the child. Pure.
+"""Distinguishes the author's changes to a manifest from the changes that admission made to the child. Pure.
 
 An admission policy may point the image of a new Job at a mirror. The field is immutable, so the server refuses the same
 manifest from then on. Neither the child nor its managedFields show the value that was sent, so an annotation records a
@@ -69,7 +69,8 @@ def _parts(desired: Desired) -> Iterator[tuple[Path, str]]:
     queue = deque[tuple[Path, Any]]([((), fields.content(desired.manifest))])
     while queue:
         path, value = queue.popleft()
-        if desired.id[:2] != ("", "Secret") or path[:1] not in ((), ("data",)):  # readers could guess the values
+        # Annotations are shown where the values of a Secret are hidden, and a digest would let readers guess them.
+        if desired.id[:2] != ("", "Secret") or path[:1] not in ((), ("data",)):
             yield path, hashlib.sha256(msgspec.json.encode([path, value], order="sorted")).hexdigest()[:8]
         steps = sorted(value) if isinstance(value, dict) else range(len(value)) if isinstance(value, list) else ()
         queue.extend(((*path, step), value[step]) for step in steps)

@@ -68,7 +68,9 @@ class ChildSet:
 
     def apply(self, stages: Sequence[Iterable[Child]], *, prune: bool, check: bool = True) -> Children:
         """See `Context.apply_children`."""
-        failed_before, self._has_failed = self._has_failed, True  # until every child has had its turn
+        # If this call raises halfway and the function catches the error, we know only some of the desired children, and
+        # must not prune. So assume failure until all of them have been handled.
+        failed_before, self._has_failed = self._has_failed, True
         if self._has_final_call:
             raise ValueError(
                 "apply_children was called again after a call that names all children. Pass the lists to one call as "
@@ -93,12 +95,13 @@ class ChildSet:
             self.pruner.prune(
                 self.outcomes, self._listed, only_obstacles=self._has_waiting_stage, check=self._check_deletions
             )
+            # Forget the completed Jobs that are no longer desired, so that they run if they are desired again.
             if not self._has_waiting_stage:
                 keys = {str(child.key) for child in self.outcomes if child[:2] == jobs.JOB}
                 self._record({key: run for key, run in jobs.record(self.owner).items() if key in keys})
 
     def _failed_deletions(self) -> list[FailedWrite]:
-        """Return what an earlier reconcile could not prune. This one will try only after the function has returned."""
+        """Return the failed deletions of earlier reconciles. This one prunes only after the function has returned."""
         stored = self._engine.kinds.stored(self.owner)
         ids = sorted(each.id for each in stored if each.id not in self.outcomes and not each.obj.deletion_timestamp)
         return [
@@ -107,10 +110,11 @@ class ChildSet:
 
     def _hand_out(self, children: Sequence[Object]) -> None:
         for child in children:
+            # The function may edit a child and pass it back. We then need the original to find the edit.
             self._read[child.uid, child.resource_version] = child
             self._attempt.seen_secrets.add((child.api_version, child.kind), child)
 
-    # Naming
+    # Validating
 
     def _serialize(self, stages: Sequence[Iterable[Child]]) -> list[Given]:
         expect(stages, "children", "a list or a generator of objects", stages)
@@ -158,7 +162,8 @@ class ChildSet:
         """Return whether a kind is namespaced, and whether it can be scaled."""
         try:
             info = self.writer.resource(kind).info()
-        except KindNotFoundError:  # reported when it is the turn of the child
+        # The CRD may be a child that we have not created yet. If the kind is really missing, the write reports it.
+        except KindNotFoundError:
             if definition := self._definitions.get((kind[0].rpartition("/")[0], kind[1])):
                 return definition.manifest["spec"].get("scope") == "Namespaced", False
             return bool((child.get("metadata") or {}).get("namespace") or self.owner.obj.namespace), False
@@ -224,7 +229,7 @@ class ChildSet:
         return stored if stored is not None and marks.relation(stored, self.owner) in marks.LISTED else None
 
     def _cached(self, child: Desired) -> Object | None:
-        """Return the child as far as it is known. If it is missing by mistake, its creation meets a conflict."""
+        """Return the last known state of a child. If the cache lags and misses it, the creation gets a conflict."""
         owned = self._engine.kinds[child.kind]
         stored = owned.cached(child.id.key)
         if stored is not None and owned.is_partial:
@@ -232,18 +237,19 @@ class ChildSet:
         return child.read if stored is None else stored
 
     def _is_due(self, child: Desired, unwritten: Mapping[Address, ChildId]) -> bool:
-        """Whether `child` needs a request, and can have it now."""
+        """Whether `child` needs a write and can be written now. If it has to wait, its outcome says why."""
         outcome = self.outcomes[child.id]
         stored, owner = outcome.stored, self.owner
         lacks_finalizer = self._engine.finalizer not in owner.obj.finalizers and plan.needs_finalizer(owner, child)
         try:
             is_current = stored is not None and plan.next_write(owner, child, stored) is None
         except OwnershipConflict:
-            return True  # the cache may be stale
+            return True  # the cache may be stale, so let `_converge` check with the server
         if is_current and not lacks_finalizer:
             self.writer.memory.fights.rest(child.id)
             return False
-        # A pod must not mount the Secret that has just turned out to be another owner's.
+        # Hold back a child that refers to one that we could not write. If a Secret has turned out to belong to another
+        # owner, for example, our pod would otherwise mount it.
         if unwritten and (needed := [address for address in references(child.manifest) if address in unwritten]):
             outcome.waiting = f"it depends on {unwritten[min(needed)]}"
         definition = self._definitions.get(child.id[:2])
@@ -251,7 +257,8 @@ class ChildSet:
             outcome.waiting = f"it waits for {definition.id}"
             if crd and readiness(crd).state == "InProgress":
                 self._unserved.append(child.id)
-        # Until its server runs, a new webhook would refuse the objects that are about to be created.
+        # Some custom objects still wait for their CRD. If we created the webhook first, it would reject them until its
+        # own server is running.
         if stored is None and self._unserved and wave_of(child.id) is Wave.WEBHOOKS:
             outcome.waiting = f"it waits for {min(self._unserved)}"
         return not outcome.waiting
@@ -294,6 +301,7 @@ def _edit(read: Object, child: Child, data: Json) -> Json:
     before = stored if isinstance(child, Mapping) else to_json(from_object(read, type(child)))
     if before == data:
         return {}
+    # A model drops unknown fields and adds defaults. Send both sides through it, so that neither looks like an edit.
     patch = merge_patch(with_changes(stored, before, before), with_changes(stored, before, data))
     patch.pop("status", None)
     metadata = {name: value for name, value in patch.pop("metadata", {}).items() if name in _EDITABLE}

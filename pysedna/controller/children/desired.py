@@ -1,4 +1,4 @@
-"""`Desired`: a child as a reconcile names it, checked and in a normal form. Pure."""
+"""`Desired`: a child as the reconcile wants it, validated and normalized. Pure."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _METADATA = frozenset(("name", "generateName", "namespace", *_COPIED, *_SET_BY_S
 
 @dataclass(frozen=True, slots=True)
 class Desired:
-    """A child that a reconcile names.
+    """A child that was passed to `Context.apply_children`.
 
     :param manifest: without marks, status, and the fields that the server sets
     :param digest: of the manifest. Stored in the child, it shows whether the manifest has changed since it was applied.
@@ -71,7 +71,8 @@ def desired(child: Json, owner: Owner, owns: Owns, *, namespaced: bool, scalable
     )
     if namespaced and not key.namespace:
         raise ValueError(f"a child {kind} needs a metadata.namespace: {owner} has none")
-    # In a copy of a stored object, the finalizers and owners are those of the original.
+    # A manifest with a uid was copied from a stored object. Its finalizers and owners belong to the original, so keep
+    # only its labels and annotations.
     metadata = manifest["metadata"] = {
         name: given[name] for name in _COPIED[: 2 if given.get("uid") else 4] if given.get(name)
     }
@@ -82,7 +83,8 @@ def desired(child: Json, owner: Owner, owns: Owns, *, namespaced: bool, scalable
     _drop_placeholders(child_id, manifest)
     public = manifest
     if child_id[:2] == ("", "Secret"):
-        # The server does not store stringData, so it could neither notice an edit nor remove a key.
+        # The server converts stringData to data. If we applied stringData, we would not manage the stored keys, and
+        # could neither detect an edit nor remove a key.
         manifest["data"] = _stored_data(manifest.get("data", {}), manifest.pop("stringData", {}))
         public = {**manifest, "data": sorted(manifest["data"])}  # a digest of the values would let readers guess them
     digest = hashlib.sha256(msgspec.json.encode(public, order="sorted")).hexdigest()[:32]

@@ -1,7 +1,7 @@
 """Reads and rewrites the managedFields of a child. Pure.
 
-Server-side apply removes a field that we no longer name only if we are its last manager, and never one that we have not
-managed. So to make a field go, or stay, the managedFields are patched before the apply. kubectl's ``csaupgrade`` and
+Server-side apply removes a field that we no longer send only if we are its last manager, and never one that we have not
+managed. So to remove or keep a field, we patch the managedFields before the apply. kubectl's ``csaupgrade`` and
 Flux's ``ssa`` do the same when they take over from client-side apply.
 """
 
@@ -20,7 +20,8 @@ Path = tuple[str, ...]  # members of FieldsV1, such as ("f:spec", "f:replicas")
 
 _BEFORE_FIRST_APPLY = "before-first-apply"  # the server's name for the writer of an object without managedFields
 HEAD = ("apiVersion", "kind", "metadata")
-# The cluster fills these in. After a restore they look as if the writer of the manifest had set them.
+# The cluster fills these in, but after a restore they look as if the writer of the manifest had set them. If we
+# inherited them, our next apply would remove them.
 _NOT_INHERITED = (
     *("f:caBundle", "f:clusterIP", "f:clusterIPs", "f:finalizers", "f:healthCheckNodePort", "f:nodePort"),
     *("f:kubectl.kubernetes.io/restartedAt", "f:status"),
@@ -95,7 +96,7 @@ def describe_loss(stored: Json, path: Path, manager: str) -> str:
 def inherit(stored: Json, manifest: Json, manager: str, *, all_content: bool) -> list[Json] | None:
     """Return managedFields in which `manager` replaces the former writers of `manifest`; None if there are none.
 
-    It gets the fields that the manifest names. With `all_content` it gets their other content too, which the next apply
+    It gets the fields that the manifest sets. With `all_content` it gets their other content too, which the next apply
     then removes. Otherwise that content has no manager, like a default, and stays.
     """
     entries = _entries(stored)
@@ -167,6 +168,7 @@ def claim_obstacles(stored: Json, manifest: Json, manager: str, refused: Iterabl
 
 
 def _claim_extra(names: list[str], manifest: Any, stored: Any, ours: Json, others: list[Json]) -> None:
+    """Take over the first field on the path `names` that `manifest` lacks, so that the next apply removes it."""
     name, *below = names
     if not (isinstance(manifest, dict) and isinstance(stored, dict) and name in stored):
         return

@@ -1,4 +1,4 @@
-"""Notices a child that never comes to rest, and slows down its writes.
+"""Detects a child that we have to write again and again, and throttles those writes.
 
 Either its manifest has a random value or the time in it, so that every reconcile changes it. Or another controller
 undoes our write, at once or an hour later.
@@ -70,7 +70,8 @@ class Fights:
             self._fights = {key: fight for key, fight in self._fights.items() if key[0] in children}
 
     def _continued(self, owner: Owner, child: ChildId, write: Write) -> _Fight | None:
-        # The generation cannot tell: without the subresource, a status is a new generation too.
+        # A new spec is a good reason to write again, so it resets the counts. We compare the spec itself: without the
+        # status subresource, every status write also increments the generation.
         if owner.obj.resource_version != self._version:
             self._version, spec = owner.obj.resource_version, hash(repr(owner.obj.to_dict().get("spec")))
             if spec != self._spec:
@@ -78,7 +79,9 @@ class Fights:
         fight = self._fights.get((child, write.cause))
         if fight is None or self._clock.now() - fight.time >= _RESET_AFTER:
             return None
-        return None if fight.was_stable and fight.edit != _edit(write) else fight  # the same edit again has been undone
+        # If the child needed no write in between, a different edit is normal work. The same edit again means that
+        # another client has undone it.
+        return None if fight.was_stable and fight.edit != _edit(write) else fight
 
 
 def describe(child: ChildId, write: Write) -> str:

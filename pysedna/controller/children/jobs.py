@@ -1,8 +1,8 @@
 """Keeps a completed Job from running again after it has been deleted. Pure.
 
-An annotation of the owner records the Jobs that have completed. A Job gets its ttlSecondsAfterFinished only after that,
-or it could finish and disappear while the operator is down. A failed Job is not recorded: it stays, and deleting it is
-the way to try again.
+An annotation of the owner records the Jobs that have completed. A Job with ttlSecondsAfterFinished could finish and
+disappear while the operator is down, and we would run it again. So we set the TTL only after recording the Job. A
+failed Job is not recorded: it stays, and deleting it is the way to try again.
 """
 
 from __future__ import annotations

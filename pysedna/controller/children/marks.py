@@ -31,7 +31,7 @@ _IN_MESSAGE = 5  # children
 
 
 class ChildId(NamedTuple):
-    """What makes a child the same child. The API version is only a way to look at it."""
+    """The identity of a child. It has no API version, because all versions show the same object."""
 
     group: str
     kind: str
@@ -80,12 +80,12 @@ class Owner:
 
 
 class Relation(enum.Enum):
-    """What a stored object is to an owner. All but `FOREIGN` become its child when it names them."""
+    """What a stored object is to an owner. All but `FOREIGN` can become its child when they are desired."""
 
-    OWN = "own"  # the only one that may be deleted
+    OWN = "own"  # ours to update and delete
     RESTORED = "restored"  # has the owner's name, but not its uid
     HANDED_OVER = "handed over"  # has a reference to the owner, but no marks
-    FREE = "free"  # not among its children before it is desired
+    FREE = "free"  # may be adopted, but is not listed as a child until then
     RELOCATED = "relocated"  # free if the owner that it names, in another namespace, no longer exists
     FOREIGN = "foreign"
 
@@ -96,21 +96,24 @@ LISTED = (Relation.OWN, Relation.RESTORED, Relation.HANDED_OVER)
 def relation(child: Object, owner: Owner) -> Relation:
     """Return what `child` is to `owner`. The first row that fits decides.
 
-    =========================================================  ===========  ==========================================
-    the object has                                            relation     for example
-    =========================================================  ===========  ==========================================
-    another controller                                        FOREIGN      a pod of a ReplicaSet
-    all marks of this owner, written for this object           OWN          a child that a reconcile has created
-    the label and annotation of another reconciler             FOREIGN      a child of a second operator
-    a reference to the owner, and marks that were copied       FREE         ``kubectl get -o yaml`` with a new name
-    a reference to the owner                                  HANDED_OVER  a child of an earlier operator
-    marks with the owner's key, but not its uid                RESTORED     a child from a backup
-    marks for both names, with the owner in another namespace  RELOCATED    the ClusterRole of a restored namespace
-    no marks or copied ones, and the reconciler adopts         FREE         an object of a Helm release
-    anything else                                             FOREIGN      an object with the same name
-    =========================================================  ===========  ==========================================
+    ======================================================  ===========  =======================================
+    the object has                                          relation     for example
+    ======================================================  ===========  =======================================
+    another controller                                      FOREIGN      a pod of a ReplicaSet
+    all annotations of this owner, written for this object  OWN          a child that a reconcile has created
+    the label and annotation of another reconciler          FOREIGN      a child of a second operator
+    a reference to the owner, and copied marks              FREE         ``kubectl get -o yaml`` with a new name
+    a reference to the owner                                HANDED_OVER  a child of an earlier operator
+    marks with the owner's key                              RESTORED     a child from a backup
+    marks with both names, copied from another namespace    FREE         a child restored apart from its owner
+    marks with both names, but another owner namespace      RELOCATED    the ClusterRole of a restored namespace
+    no owner in its marks, or copied ones, with adopt=True  FREE         an object of a Helm release
+    anything else                                           FOREIGN      an object with the same name
+    ======================================================  ===========  =======================================
 
-    HANDED_OVER and RESTORED become FREE if one mark names another reconciler, and RELOCATED if the marks were copied.
+    A reference must be the controller reference, except with ``adopt=True``. "Both names" are those of the owner and of
+    the object. If a whole namespace was restored under another name, its marks have the new key, see `owner_key`.
+    If just one of the label and the annotation names another reconciler, HANDED_OVER and RESTORED become FREE.
     """
     marks, controller = child.annotations, child.controller
     if controller is not None and controller.uid != owner.obj.uid:

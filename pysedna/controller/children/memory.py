@@ -1,7 +1,7 @@
 """`Memory`: all that a reconciler remembers of one object between its reconciles.
 
-Losing it in a restart is safe: it delays writes, and keeps messages from being repeated. Only the reconcile of the
-object's key changes it, and the reconcile that finds the object gone drops it.
+Only the reconcile of the object's key changes it, and the reconcile that finds the object gone drops it. A restart
+resets the backoffs, and forgets which creations may still be under way.
 """
 
 from __future__ import annotations

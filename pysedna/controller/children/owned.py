@@ -115,7 +115,8 @@ class OwnedKinds:
 
     def _cached(self, cache: Cache, owner: Owner) -> Iterator[Object]:
         for value in (owner.obj.uid, str(owner.obj.key)):
-            # The children in a namespace that syncs later cause another reconcile, as long as the owner exists.
+            # If a namespace has not synced yet, its children will trigger another reconcile later. That is too late for
+            # an owner that is being deleted, so use the lister then, which does not skip such namespaces.
             yield from (cache.informer.lister if owner.is_deleted else cache).by_index(self._index, value)
 
 

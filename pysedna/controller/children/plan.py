@@ -1,8 +1,9 @@
-"""What to write for a child that is desired: (owner, desired, stored) -> a write with its reason. Pure.
+"""What to write for a desired child: (owner, desired, stored) -> a write with its reason. Pure.
 
-A child may need several writes, each of which depends on the answer to the one before. So `next_write` returns one, and
-is asked again. Each names the version that it was planned for: a stale cache leads to a conflict, never to a change of
-another owner's object. Everything that it needs to know is stored in the child, and so outlasts a restart.
+A child may need several writes, and each depends on the response to the previous one. So `next_write` returns one
+write, and is called again with the result. Each write has the version that it was planned for as a precondition, so a
+stale cache causes a conflict instead of a change to another owner's object. All the state that planning needs is stored
+in the cluster and survives a restart.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from pysedna.controller.util.ownership import owner_reference
 # etcd is at revision 1 before its first write, so no object has this version. An apply that names it fails with a
 # conflict if the object exists, and creates it otherwise.
 _ONLY_IF_ABSENT = {"resourceVersion": "1"}
-# The server has no code for it.
+# The server has no error code for a change to an immutable field, so we have to match the message.
 _IMMUTABLE = re.compile(r"immutable|(?:may not|cannot) (?:be )?(?:change|update|add or remove)|Forbidden: updates to")
 _REMOVED_VERSION = re.compile(r"request to convert CR to an invalid group/version: ([\w./-]+)")
 _QUOTA = re.compile(r"exceeded quota: \S+, requested: (\S+), used: \S+, limited: (\S+)")
@@ -60,6 +61,8 @@ class Write:
 def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write | None:
     """Return the next write, or None if there is nothing to do. Raises OwnershipConflict."""
     if stored is None:
+        # A stored child that was passed back has been deleted since, or a Job has already run. Neither is created
+        # again.
         if desired.read is not None or completed_run(owner, desired):
             return None
         if owner.is_deleted and "foregroundDeletion" in owner.obj.finalizers:
@@ -88,6 +91,8 @@ def after_rejection(owner: Owner, desired: Desired, stored: Object, write: Write
         return _manage(stored, entries, f"they were written in {removed[1]}, which is gone") if entries else None
     if not isinstance(error, InvalidError):
         return None
+    # Admission may have rewritten an immutable field when the child was created, so that our unchanged manifest now
+    # looks like a change. First try again with the stored values, see `changes`.
     content = changes.with_admitted_values(desired, stored, owner.reconciler)
     if content != fields.content(write.body) and (content or not write.last):
         return replace(write, body={name: write.body[name] for name in fields.HEAD} | content)
@@ -97,7 +102,8 @@ def after_rejection(owner: Owner, desired: Desired, stored: Object, write: Write
         return _manage(stored, entries, "other fields are in the way of its manifest") if entries else None
     same = changes.unchanged(desired, stored)
     is_same = () in same or (refused and all(tuple(field.split(".")) in same for field in refused))
-    if is_same or marks.PARTS not in stored.annotations:  # nothing shows that its author has changed it
+    # Replacing a child is destructive, so we do it only if the digests prove that the manifest has changed.
+    if is_same or marks.PARTS not in stored.annotations:
         advice = "make the manifest match it, or delete it, which loses its data and stops its pods"
         raise TemporaryError(f"an immutable field of {desired.id} differs from its manifest: {advice}. {error}")
     if desired.owns.replace:
@@ -189,7 +195,7 @@ def _mark(owner: Owner, desired: Desired, stored: Object, relation: Relation) ->
     """Bring the marks and the owner reference up to date. This changes no content, so nothing restarts."""
     patch: Json = {}
     annotations = {} if relation is Relation.OWN else owner.annotations(desired.id)
-    if not desired.owns.update:  # no apply would add them
+    if not desired.owns.update:  # it is never applied again, so a new keep annotation has to be patched in
         annotated = desired.manifest["metadata"].get("annotations", {})
         annotations |= {name: annotated[name] for name in KEEP_ANNOTATIONS if name in annotated}
     if annotations := {name: value for name, value in annotations.items() if stored.annotations.get(name) != value}:
@@ -197,7 +203,8 @@ def _mark(owner: Owner, desired: Desired, stored: Object, relation: Relation) ->
     if stored.labels.get(marks.CONTROLLER) != owner.reconciler:
         patch["labels"] = {marks.CONTROLLER: owner.reconciler}
     if _is_referenced(owner, desired, stored):
-        # The garbage collector cannot find an owner in an API version that has been removed.
+        # Also update the API version of the reference. Once the old version is removed from the CRD, the garbage
+        # collector could no longer find the owner.
         if stored.controller is None or stored.controller.api_version != owner.obj.api_version:
             patch["ownerReferences"] = [*_other_references(owner, stored), owner_reference(owner.obj)]
     elif not patch:
@@ -214,21 +221,26 @@ def _update(owner: Owner, desired: Desired, stored: Object) -> Write | None:
     digest = stored.annotations.get(marks.DIGEST)
     changed = digest != desired.digest
     if not (entries := present["metadata"].get("managedFields")):
-        # This apply makes the server list the other fields. A new digest waits until those have been dealt with, and
-        # the old one would no longer describe the child.
+        # Without managedFields we cannot tell which fields to remove. This first apply makes the server list them. If
+        # the manifest has changed, clear the digest: the new one would make us skip the cleanup after a crash, and the
+        # old one no longer describes the child.
         body["metadata"]["annotations"][marks.DIGEST] = "" if changed else digest
         return Write("apply", with_version(body, _version(stored)), "updated", "it had no managedFields", last=False)
     all_content = changed and desired.id.kind not in _FIXED_AT_CREATION
     inherited = fields.inherit(present, body, manager, all_content=all_content)
+    # Users remove spec.replicas from a manifest to let an autoscaler take over. An apply would reset it to the default,
+    # so we give up the field first.
     drops_replicas = changed and desired.scalable and "replicas" not in body.get("spec", {})
     if drops_replicas and (released := fields.release_replicas(inherited or entries, manager)):
         return _manage(stored, released, "it keeps its size without spec.replicas")
     if inherited:
         return _manage(stored, inherited, "they were written by another field manager")
     ours = fields.applied(present, manager)
+    # The manifest may be the same while another client has changed one of our fields. That is drift.
     path = None if changed else fields.lost(body, ours, present)
     if path:
         verb, cause = "restored", fields.describe_loss(present, path, manager)
+    # The digest of a Secret leaves out its values, so they are compared directly.
     elif changed or ours is None or (desired.id[:2] == ("", "Secret") and not _has_values(present, body)):
         verb, cause = "updated", CHANGED
     else:
@@ -249,7 +261,8 @@ def _edit(desired: Desired, mark: Write | None) -> Write | None:
     if not desired.edit or desired.read is None:
         return None
     edited, marked = desired.edit.get("metadata", {}), mark.body["metadata"] if mark else {}
-    metadata = edited | marked | _version(desired.read)  # lists are replaced whole, so it must not be older
+    # A merge patch replaces whole lists. Require the version that the function read, or we would undo newer changes.
+    metadata = edited | marked | _version(desired.read)
     for name, more in (("labels", {}), ("annotations", {marks.DIGEST: None} if desired.owns.update else {})):
         metadata[name] = (edited.get(name) or {}) | marked.get(name, {}) | more
     write = mark or Write("patch", {}, "updated", EDITED)

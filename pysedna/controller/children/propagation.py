@@ -5,7 +5,7 @@ know what the user asked for. The server shows that as a finalizer on the owner,
 only until the garbage collector has done its work, often for a few milliseconds. What remains is its effect on the
 children beside the owner: orphaning removes their owner references.
 
-Nothing that is merely missing counts as evidence. Without evidence the answer is None, and the children stay.
+A missing finalizer or child proves nothing. Without evidence the answer is None, and the children stay.
 """
 
 from __future__ import annotations
@@ -53,7 +53,8 @@ def _of_children(owner: Owner, children: Iterable[Object]) -> Policy | None:
     policies: set[Policy] = set()
     for child in children:
         if owner.is_referenced_by(child):
-            # A reconcile with a stale cache may have created it after the others were orphaned.
+            # A child that is newer than the deletion proves nothing: a reconcile with a stale cache may have created it
+            # after the others were orphaned.
             if child.metadata["creationTimestamp"] <= owner.obj.metadata["deletionTimestamp"]:
                 policies.add("Cascade")
         elif not child.owner_references:  # a foreground deletion also releases a child that has a second owner

@@ -23,7 +23,7 @@ _NOT_DESIRED, _OWNER_DELETED = "it is no longer desired", "its owner is being de
 
 
 class Pruner:
-    """Deletes the children of one owner during one reconcile. One that is refused does not hold up the others."""
+    """Deletes the children of one owner during one reconcile. If one deletion fails, the others go on."""
 
     def __init__(self, engine: Engine, writer: ChildWriter, attempt: Attempt) -> None:
         self.left: list[ChildId] | None = None
@@ -50,9 +50,12 @@ class Pruner:
         """
         owner = self._writer.owner
         stored = self._engine.kinds.stored(owner)
-        present = {ChildId.of(owner.obj), *desired, *(child.id for child in stored)}  # a status write is retried too
+        # Drop the backoffs of children that are gone. Keep that of the owner, which `update_status` uses.
+        present = {ChildId.of(owner.obj), *desired, *(child.id for child in stored)}
         self._writer.memory.fights.retain(present)
         self._writer.memory.retries.retain(present)
+        # The server may show one object under two ids, for example in two API groups. Do not prune a desired child
+        # under its other id.
         uids = {outcome.stored.uid for outcome in desired.values() if outcome.stored is not None}
         surplus = [child for child in stored if child.id not in desired and child.obj.uid not in uids]
         surplus = [child for child in surplus if child.obj.uid in listed.get(child.id[:2], [child.obj.uid])]
@@ -71,7 +74,7 @@ class Pruner:
     def find_policy(self, seen: Policy | None, applied: Collection[Outcome] = ()) -> None:
         """Find out how the owner was deleted, if any child depends on that, and record it in the owner.
 
-        The record is needed because the evidence does not last: the finalizer itself deletes some of it.
+        We may infer the policy from children that we are about to delete. A later reconcile needs the record instead.
 
         :param seen: what the events of the owner have proved
         :param applied: the children that this reconcile has written
@@ -174,15 +177,17 @@ class Pruner:
                 self._attempt.run_all([partial(delete, child) for child in wave])
             else:
                 self._writer.with_backoff({("delete", child.id): partial(delete, child) for child in wave})
+            # A custom object may have a finalizer, and the controller that removes it may be one of our workloads. If
+            # we deleted that now, the object would be stuck. So wait, but only if a later wave has a workload.
             if not any(retention.runs_pods(child.id) for later in order[number:] for child in later):
-                self.waits_for = None  # its controller is not about to be deleted
+                self.waits_for = None
             elif self.waits_for is not None:
                 break
         if errors:
             raise errors[0]
 
     def _deletion(self, child: Stored, cause: str, current: Object) -> Write | None:
-        """Decide again for the state that the server has: it may have been marked, handed over or orphaned since."""
+        """Return the deletion of `current`, unless it has been kept, handed over or orphaned since we selected it."""
         owner = self._writer.owner
         if current.deletion_timestamp is not None or not retention.is_deletable(current, owner):
             return None
@@ -191,7 +196,8 @@ class Pruner:
         if owner.can_be_referenced(current.namespace) and not owner.is_referenced_by(current):
             if owner.is_deleted:
                 return None
-            # By an edit, or by `kubectl delete --cascade=orphan`, which our cache may not show yet.
+            # The child has lost its owner reference. That may be an edit, or `kubectl delete --cascade=orphan` on the
+            # owner, which our cache may not show yet. An orphan must stay, so ask the server.
             if (live := self._writer.live_owner()) is None or live.deletion_timestamp is not None:
                 raise Cancelled("the object has been deleted")
         return plan.deletion(current, cause)

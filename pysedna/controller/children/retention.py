@@ -121,10 +121,11 @@ def prunable(owner: Owner, surplus: Iterable[Stored], others: Iterable[Stored]) 
 
 
 def deletable_now(obsolete: Iterable[Stored], unwritten: Sequence[Unwritten], *, only_obstacles: bool) -> list[Stored]:
-    """Return the children that are no longer desired and need not wait for those that could not be written.
+    """Return the obsolete children that can be deleted although some desired ones could not be written.
 
-    One waits if its successor could not be created, or a child that could not be updated still uses it. It does not if
-    it is an obstacle: a desired child of its kind was refused for something that it may be holding.
+    An obsolete child stays while its replacement is missing, or while a child that could not be updated still uses it.
+    But if a desired child of the same kind was rejected because something is taken, such as a node port or a quota, the
+    old one may be holding it. Then waiting would never end, so it is deleted.
     """
     blocked = {each.id[:2] for each in unwritten if _is_taken(each.error)}
     missing = [each.id for each in unwritten if each.stored is None]

@@ -1,8 +1,8 @@
-"""The backoff of single writes, for a reconcile that goes on when one is refused.
+"""Backoff per write, for a reconcile that continues after a write has failed.
 
-The backoff of a controller holds up the whole object, and any event ends it. Here only the refused write waits, and a
-reconcile that comes earlier skips it. So the number of attempts depends on time alone, even if the reconcile reports
-the failure in a status, which causes the next reconcile.
+The controller's backoff delays the whole object, and any event cuts it short. So a reconcile that reports a failure in
+a status could trigger its own retry at once. Here only the failed write waits, and reconciles skip it until it is due.
+The number of attempts then depends only on time.
 """
 
 from __future__ import annotations
@@ -76,17 +76,21 @@ class Retries:
             try:
                 writes[request]()
             except (InformersError, TemporaryError) as error:
-                error.__cause__ = error.__context__ = None  # it is kept, and its frames would keep the whole reconcile
+                # We keep this error. Its traceback would keep all the variables of the reconcile in memory.
+                error.__cause__ = error.__context__ = None
                 errors[request] = error.with_traceback(None)
                 slow.extend([error] if self._clock.now() - began > _SLOW else [])
             else:
                 self._failures.pop(request, None)
 
         due = [request for request in writes if last[request].due <= self._clock.now()]
+        # New writes go first, then those that have waited longest. Otherwise one write that always times out would keep
+        # the others from ever being tried.
         run_all([partial(attempt, request) for request in sorted(due, key=lambda request: last[request][:2])])
         now = self._clock.now()
         for request in (*errors, *untried):
             before, error, (verb, child) = last[request], errors.get(request) or slow[0], request
+            # If only a request id or a count differs, keep the old error. A status that quotes it then stays the same.
             if before.write is not None and _error_fingerprint(before.write.error) == _error_fingerprint(error):
                 error = before.write.error
             delay = min(2 * before.delay, LONGEST_DELAY) or FIRST_DELAY

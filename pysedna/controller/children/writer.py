@@ -1,4 +1,4 @@
-"""`ChildWriter` sends what `plan` has decided for one child, and says what it does.
+"""`ChildWriter` sends what `plan` has decided for one child, and logs it.
 
 If the server refuses a write because the cache was stale, the child is read and the write is planned again.
 """
@@ -71,7 +71,7 @@ class ChildWriter:
         self.owner = Owner(owner, engine.name, engine.adopt)
         """Replaced when it is patched."""
         self.delays: list[float] = []
-        """The seconds after which there is more to do, such as a write that was put off. No event announces that."""
+        """When to reconcile again, in seconds, for work that no event will trigger, such as a throttled write."""
         self.errors: list[Exception] = []
         """What the writes of `with_backoff` have raised in this reconcile."""
         self.memory = memory
@@ -105,6 +105,7 @@ class ChildWriter:
         :param check: the option of `Context.apply_children`
         """
         resource, first = self.resource(desired.kind), True
+        # Add the finalizer first. If the owner were deleted between the two writes, the child would be left behind.
         if plan.needs_finalizer(self.owner, desired):
             self.add_finalizer()
         for _ in range(_WRITES):
@@ -124,20 +125,26 @@ class ChildWriter:
                     raise Cancelled(f"{desired.id} has changed since the reconcile read it") from error
                 if desired.edit:
                     raise  # the edit was made to an older version: the reconcile has to decide again
-                if write.verb == "restored":  # the other controller may be faster than we are
+                # Another controller may change the child so often that our repairs always get a conflict. Count those
+                # too, or we would never slow down.
+                if write.verb == "restored":
                     self._count(desired.id, write)
                 was_missing, outcome.stored = outcome.stored is None, get_live(resource, desired.id.key)
                 if was_missing and outcome.stored is None and not check:
-                    raise  # not a stale cache: a quota or a webhook answers with a conflict
+                    # The child really does not exist, so our cache was right. The conflict comes from a quota or a
+                    # webhook, and should get the backoff of a failed write.
+                    raise
                 continue
             if (
                 before is not None
                 and outcome.stored is not None
                 and before.resource_version == outcome.stored.resource_version
             ):
-                self.memory.fights.rest(desired.id)  # the server only spells the value differently
+                # The write changed nothing: the server only stores our value in another form. That is not a fight.
+                self.memory.fights.rest(desired.id)
             elif first:
                 self._count(desired.id, write)
+            # If an apply leaves no managedFields, the plan would ask for the same apply forever. Stop here.
             if sent.last or (sent.method == "apply" and not _has_managers(outcome.stored)):
                 return
             first = False
@@ -156,7 +163,7 @@ class ChildWriter:
         return write_checked(self.resource(kind), child.key, child, write)
 
     def expect_deletion(self, child: Object) -> None:
-        """Make sure that a reconcile follows when a terminating child is gone. Without our label, no event comes."""
+        """Poll for a terminating child if the cache does not select it, because we get no event when it is gone."""
         if not self._engine.kinds[child.api_version, child.kind].cache.selects(child):
             self.delays.append(_UNWATCHED_SECONDS)
 
@@ -198,10 +205,13 @@ class ChildWriter:
         try:
             return write, self._send(desired.kind, desired.id, write)
         except RequestError as error:
+            # A creation that timed out may still succeed, even after the owner is gone. The garbage collector will not
+            # delete a child without an owner reference, so remember to look for it.
             if error.maybe_applied and stored is None and not self.owner.can_be_referenced(desired.id.key.namespace):
                 self.memory.unanswered[desired.id] = desired.kind
             if not isinstance(error, ApiError):
                 raise
+            # An apply rejects unknown fields, while a create drops them, which is what strict=False asks for.
             if stored is None and not desired.owns.strict and "failed to create typed patch object" in error.message:
                 write = replace(write, method="create", body=plan.with_version(write.body, {"resourceVersion": ""}))
                 return write, self._send(desired.kind, desired.id, write)
@@ -212,13 +222,15 @@ class ChildWriter:
                 raise
         if remedy.method == "apply":
             return self._send_or_clear(desired, stored, remedy)
-        if remedy.method == "delete":  # if admission changes an immutable field in every update, this is refused too
+        # A webhook that changes an immutable field in every update makes all updates fail, and we would replace the
+        # child for nothing. An empty patch fails in that case too, so try one first.
+        if remedy.method == "delete":
             self.resource(desired.kind).patch(stored.key, {}, dry_run=True)
         self._check_valid(desired, stored)
         return remedy, self._send(desired.kind, desired.id, remedy)
 
     def _check_valid(self, desired: Desired, stored: Object) -> None:
-        """Raise unless the server would create the manifest if `stored` were gone. No other change can help then."""
+        """Raise if the manifest is invalid even for a new object. Never delete a child that we cannot recreate."""
         try:
             self.resource(desired.kind).create(plan.dry_run_body(self.owner, desired, stored), dry_run=True)
         except ApiError as error:
@@ -242,6 +254,7 @@ class ChildWriter:
 
     def _send(self, kind: tuple[str, str], child: ChildId, write: Write) -> Object | None:
         shard, resource, manager = self._engine.shard, self.resource(kind), self._engine.name
+        # The owner may have moved to another shard before our cache shows it. Do not write against that shard.
         if shard is not None and (live := self.live_owner()) is not None and not shard.has(live):
             raise Cancelled(f"the object has left the shard {shard.selector}")
         version = write.body["metadata"]["resourceVersion"]
@@ -252,7 +265,8 @@ class ChildWriter:
         elif write.method == "patch":
             stored = resource.patch(child.key, write.body, field_manager=manager)
         else:
-            # An apply refuses unknown fields in any case. Validation would parse it again only to find duplicate keys.
+            # An apply always rejects unknown fields. Field validation would only add a check for duplicate keys, which
+            # we cannot have, and makes the server parse the body twice.
             stored = resource.apply(write.body, field_manager=manager, force=True, field_validation="Ignore")
         if write.method == "delete" or stored is None or stored.resource_version != version:
             self._report(child, write)
@@ -297,5 +311,5 @@ class ChildWriter:
 
 
 def _has_managers(child: Object | None) -> bool:
-    """The server drops the managedFields of an object that would be too large with them."""
+    """Whether `child` has managedFields. The server drops them if they would make the object too large."""
     return child is not None and "managedFields" in child.metadata

@@ -1,8 +1,8 @@
 """`ObjectEvents`: what a reconciler does with the events of the objects that it reconciles.
 
-An event is dropped in only one case: the response to one of our own writes has named its version. Reconciling for that
-would never end if the status has the time in it. All other events cause a reconcile, unless a predicate of the user
-drops them, and at worst a late one.
+Our own writes cause events too. If the status has a timestamp, reconciling for those would never end, so we drop an
+event whose version is the response to one of our writes. Every other event causes a reconcile unless the user's
+predicates filter it out. If another client has only replaced our Ready, that reconcile is delayed.
 """
 
 from __future__ import annotations
@@ -62,6 +62,8 @@ class ObjectEvents:
         old, new = event.old, event.new
         if new is None:
             return True  # whatever the user's predicates say: the reconcile drops the object's record
+        # Ignore the event of our own status or finalizer write. It would reconcile again at once and cut short
+        # `requeue_after`. If a webhook has changed more in the same request, we do have to reconcile.
         if old is not None and self._versions.absorb(old, new) and _user_part(old) == _user_part(new):
             return False
         if old is None or not self._spec.reports_status or new.key not in self._reconciled:
@@ -74,9 +76,9 @@ class ObjectEvents:
         return False
 
     def _correct_later(self, key: ObjectKey) -> None:
-        """Ready was replaced by a write that landed late, by a person, or by a second program.
+        """Schedule a reconcile to correct Ready, which a late write, a person or another operator has replaced.
 
-        That program would answer our correction with its own, so each correction waits twice as long as the last.
+        Another operator would answer each correction with its own, so the delay doubles every time.
         """
         delay = self._delays[key] = min(2 * self._delays.get(key, 0.0), _LONGEST_DELAY) or _FIRST_DELAY
         self.enqueue_after(key, delay)

@@ -32,7 +32,8 @@ from pysedna.controller.reconcile.shard import Shard
 from pysedna.controller.reconcile.watches import Watch
 from workqueue import Clock
 
-_LATE_SECONDS = 300.0  # for which a request without an answer may still be applied; the server gives up after 60
+# How long a request that timed out may still take effect. The server gives up after 60 seconds.
+_LATE_SECONDS = 300.0
 _LOADING = Result(requeue_after=0.1)
 
 
@@ -68,7 +69,8 @@ class ObjectReconciler:
         self.watches = [replace(own, predicates=[events.should_reconcile], observers=[events.observe]), *kinds.watches]
         self._clock = clock
         self._lock = threading.Lock()
-        # The owners that were finalized while the creation of a child outside their namespace had no answer.
+        # Owners that we finalized after the creation of a child had timed out. That child may still appear, and without
+        # an owner reference only we can delete it.
         self._awaiting: TTLCache[ObjectKey, Object] = TTLCache(math.inf, _LATE_SECONDS, clock.now)
 
     def attach(self, controller: Controller) -> None:
@@ -105,19 +107,25 @@ class ObjectReconciler:
             self._shared.engine.own_versions.forget(key)
 
     def _finalize(self, obj: Object, record: Record, attempt: Attempt) -> Result | None:
-        # A cache is updated before its events are delivered, and the event may tell how the object was deleted.
+        # The cache shows a deletion before its event is delivered, and only the event may tell us whether to orphan the
+        # children. Wait for it, and for the caches of the children, or we could miss some.
         if obj.uid not in self._events.deletions or self._shared.engine.kinds.is_loading():
             return _LOADING
         run = Run(self._shared, obj, record, attempt)
         try:
             return run.finalize(self._events.deletions.get(obj.uid))
-        finally:  # also after an error: the finalizer may be gone although its removal had no answer
+        # Do this after an error too: the request that removes the finalizer may have timed out but succeeded.
+        finally:
             if record.unanswered and run.policy == "Cascade":
                 with self._lock:
                     self._awaiting[obj.key] = obj
 
     def _delete_late_children(self, key: ObjectKey, current: Object | None, attempt: Attempt) -> None:
-        """Only owners that this process has finalized count: any other may be about to be restored from a backup."""
+        """Delete the children that appeared after we had finalized their owner.
+
+        We do this only for owners that this process has finalized. Any other child without an owner may come from a
+        backup whose owner has not been restored yet.
+        """
         with self._lock:
             self._awaiting.expire()
             owner = self._awaiting.get(key)

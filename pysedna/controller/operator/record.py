@@ -18,10 +18,10 @@ class Record(Memory):
     def __init__(self, obj: Object, clock: Clock) -> None:
         super().__init__(obj.uid, clock)
         self.verdict = verdict_of(status_of(obj))
-        """The last one, apart from those that only reported an outage of the server."""
+        """Our last verdict on Ready. Temporary errors of the server do not replace it."""
         self.unsaved: Change | None = None
         """What the function has changed in the status, if the server could not store that."""
         self.left: Sequence[ChildId] = ()
-        """The children that the log has named as left."""
+        """The remaining children that we have already warned about."""
         self.status_error: type[Exception] | None = None
         """The logged reason why the status cannot be written."""

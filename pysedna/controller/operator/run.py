@@ -40,7 +40,7 @@ _STATUS_SECONDS = 5.0  # to write the status of a reconcile that has used up its
 class Shared:
     """What the runs of one reconciler have in common.
 
-    :param warned: the ignored fields that the log has named
+    :param warned: the ignored fields that we have already warned about
     """
 
     spec: ReconcilerSpec
@@ -55,7 +55,8 @@ class Run:
 
     def __init__(self, shared: Shared, obj: Object, record: Record, attempt: Attempt) -> None:
         self._shared, self._spec, self._record, self._attempt = shared, shared.spec, record, attempt
-        if (change := record.unsaved) is not None:  # the function must see what its last call has done
+        # The last reconcile could not save its status. Store that first, or the function would repeat a finished step.
+        if (change := record.unsaved) is not None:
             self._store(draft := Draft(obj, obj, change.old, change.old), change, None, attempt.client)
             obj = draft.current
         self._children = ChildSet(shared.engine, obj, record, attempt)
@@ -70,8 +71,10 @@ class Run:
     def reconcile(self) -> Result | None:
         """Reconcile an object that is not being deleted."""
         result = self._reported(self._reconcile)
+        # With check=False, failed writes have not raised. Raise now, after the status is written, so that they show up
+        # in the log and the metrics.
         if errors := [error for error in self._children.writer.errors if not _is_expected(error)]:
-            raise TemporaryError(self._redacted("; ".join(map(str, errors))))  # for the log and the metrics
+            raise TemporaryError(self._redacted("; ".join(map(str, errors))))
         return result
 
     def finalize(self, seen: Policy | None) -> Result | None:
@@ -110,7 +113,9 @@ class Run:
         try:
             result = self._call(function)
         except Exception as error:
-            if error is self._children.error:  # all children are known, so an old one may make room for a new one
+            # A child could not be written, but we know all desired children. Prune anyway: an old child may hold a port
+            # or a quota that the new one needs.
+            if error is self._children.error:
                 self._children.prune()
             raise
         self._children.prune()
@@ -123,7 +128,9 @@ class Run:
         if (needed and finalizer not in owner.finalizers) or any(
             map(owner.finalizers.__contains__, self._spec.former_finalizers)
         ):
-            Subject(owner, self._spec.kind)  # `finalize` could not be called for an object that has never been valid
+            # Raise if the object cannot be decoded. We could not call `finalize` for it either, so our finalizer would
+            # block its deletion forever.
+            Subject(owner, self._spec.kind)
             self._set_finalizers(held=True)
 
     def _set_finalizers(self, *, held: bool) -> None:
@@ -138,6 +145,7 @@ class Run:
         try:
             self._children.writer.change_owner(write, quietly=True)
         except Cancelled:
+            # If we wanted to remove the finalizer and the object is already gone, there is nothing left to do.
             if held or self._children.writer.live_owner() is not None:
                 raise
 
@@ -178,8 +186,9 @@ class Run:
             return status.ALL_READY
         if not self._spec.owns:
             return None  # it has no children, so its function has done all its work
-        # The function has returned early. observedGeneration advances, which kstatus takes for success unless Ready
-        # says otherwise. Nothing has disproved an earlier failure, either.
+        # The function returned before applying all children. observedGeneration still advances, and tools such as
+        # kstatus would read an old Ready=True as success for the new spec. So report NotApplied, unless the function
+        # has its own Ready, or an earlier failure still stands.
         if status.has_current_ready_of_function(self._draft.base, self._draft.obj.generation):
             return None
         last = self._record.verdict
@@ -247,6 +256,7 @@ class Run:
         return self._draft
 
     def _warn_of_remaining_children(self, left: Sequence[ChildId]) -> None:
+        # Warn once. After a restart the record is empty, but the stored condition shows that we already have.
         if left and left != self._record.left and status.describe_left(left) not in str(status_of(self._draft.obj)):
             self._children.writer.warn(status.CHILDREN_LEFT, status.describe_left(left))
         self._record.left = left
@@ -261,6 +271,8 @@ class Run:
     def _report(self, error: Exception) -> None:
         obj = self._draft.obj
         stale = isinstance(error, ConflictError) and not error.has_cause("FieldManagerConflict")
+        # A conflict or a cancellation is not a failure of the object, so it gets no event and no Ready=False. Still
+        # save what the function has recorded so far.
         if stale or results.decide(error).ending is results.Ending.ABANDONED:
             self._try(self._save_changes)
             return
@@ -273,10 +285,12 @@ class Run:
             self._record.verdict = failure
         write_error = self._try(lambda: self._write_status(failure))
         if write_error is not None and not is_temporary(write_error):
-            base = self._draft.base  # the function's status may be what is wrong
+            # The server may have rejected the function's status. Try to report the failure without it.
+            base = self._draft.base
             write_error = self._try(lambda: self._write_status(failure, Change(base, base)))
         if write_error is not None and isinstance(error, TerminalError):
-            raise write_error  # otherwise there would be no further attempt
+            # A TerminalError is not retried, so its status would never be written. Raise the write's error instead.
+            raise write_error
 
     def _save_changes(self) -> None:
         if (change := self._change()).old != change.new:
@@ -286,6 +300,7 @@ class Run:
         try:
             write()
         except (InformersError, ControllerError, NotLeading, TypeError) as write_error:
+            # Warn once per type of error, instead of at every retry.
             level = logging.DEBUG if self._record.status_error is type(write_error) else logging.WARNING
             self._record.status_error = type(write_error)
             self._attempt.log.log(level, "cannot write the status: %s", self._redacted(str(write_error)))

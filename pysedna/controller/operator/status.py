@@ -85,7 +85,8 @@ def with_report(
         return result
     stamp = {GENERATION: generation} if CONDITION_GENERATION in fields else {}
     is_history = len({condition["type"] for condition in conditions}) < len(conditions)
-    if report is not None and (is_history or VERDICTS not in fields):  # an earlier report would go stale
+    # We cannot report on this object. Remove the conditions that we wrote earlier, or they would stay forever.
+    if report is not None and (is_history or VERDICTS not in fields):
         conditions = [each for each in conditions if not (each["type"] == READY and is_ours(each))]
         conditions, report = _with_left(conditions, Report(report.reconciler, left=())), None
     if is_history:
@@ -144,11 +145,16 @@ def _with_ready(conditions: list[Json], stored: Json | None, verdict: Verdict | 
     if verdict is not None:
         value = "Unknown" if verdict == NOT_APPLIED else str(verdict == ALL_READY)
         return _with(conditions, {"type": READY, "status": value, **verdict._asdict()})
+    # We have no verdict, so this reconcile has not failed. Remove our report of an earlier failure.
     return [condition for condition in conditions if condition != stored or condition.get("reason") not in _FAILURES]
 
 
 def _with_left(conditions: list[Json], report: Report) -> list[Json]:
-    """The message is signed, so that reconcilers of the same kind do not remove each other's condition."""
+    """Set or remove ChildrenLeft.
+
+    Several reconcilers may share the object. The message ends with the name of the one that wrote it, and the others
+    leave it alone.
+    """
     signature = f" ({report.reconciler})"
     present = next((condition for condition in conditions if condition["type"] == CHILDREN_LEFT), None)
     if report.left is None or (present is not None and not str(present.get("message")).endswith(signature)):
@@ -166,8 +172,10 @@ def _with(conditions: list[Json], new: Json) -> list[Json]:
 
 def _dated(condition: Json, previous: Json, stamp: Json, now: str) -> Json:
     if condition == previous:
-        return previous  # it may be that of another controller
+        # An unchanged condition may belong to another controller, so do not give it our observedGeneration.
+        return previous
     given, since = condition.get("lastTransitionTime"), previous.get("lastTransitionTime")
     if condition.get("status") != previous.get("status"):
+        # The status has flipped. Use the function's time if it has set a new one, and the current time otherwise.
         since = given if given != since else None
     return {**condition, **stamp, "lastTransitionTime": since or now}

@@ -24,7 +24,8 @@ from pysedna.controller.reconcile.shard import Shard
 from pysedna.controller.util.changes import merge_patch, rebase, with_changes
 
 _log = logging.getLogger(__name__)
-_CHECKED_WRITES = 4  # then the changed fields are written whatever the version
+# After this many conflicts we patch without a resourceVersion, so that a busy object still gets its status.
+_CHECKED_WRITES = 4
 
 
 Reporter = Callable[[], Report]
@@ -106,7 +107,7 @@ class StatusWriter:
     def _write_without_verdicts(
         self, resource: Resource, draft: Draft, change: Change, report: Reporter | None, error: InvalidError
     ) -> bool:
-        """Return whether that has helped. The conditions of the function may need their dates."""
+        """Retry without Ready and ChildrenLeft, but still date the function's conditions. Return whether it worked."""
         if report is None or status.CONDITIONS not in _refused(error):
             return False
         try:
@@ -134,10 +135,12 @@ class StatusWriter:
         return resource.patch(current.key, patch, subresource=subresource, field_manager=self._name)
 
     def _write_without_report(self, resource: Resource, draft: Draft, change: Change, error: InvalidError) -> None:
-        refused = _refused(error)  # may also be a required field that the function has not set yet
+        # The error may also name a required field that the function has not set yet. `_give_up` ignores those.
+        refused = _refused(error)
         if change.old != change.new:
             self._write(resource, draft, change, None, ())
-        elif status.CONDITIONS in refused:  # nothing is known about the conditions of the function
+        # The function changed nothing, so only our own conditions were rejected. Keep dating those of the function.
+        elif status.CONDITIONS in refused:
             refused = refused - {status.CONDITIONS} | {status.VERDICTS}
         self._give_up(refused, error)
 
@@ -183,6 +186,8 @@ class StatusWriter:
 
     def _drop_pruned_fields(self, desired: Json, written: Object) -> None:
         stored = written.get("status") or {}
+        # The server silently drops fields that the CRD does not declare. Stop sending them, or the status would always
+        # look changed and every reconcile would write it.
         self.fields -= desired.keys() - stored.keys()
         if status.CONDITION_GENERATION in self.fields and status.CONDITIONS in self.fields:
             sent, kept = (_has_generation(each.get(status.CONDITIONS)) for each in (desired, stored))
@@ -194,14 +199,18 @@ def _desired(
     draft: Draft, stored: Json, change: Change, report: Report | None, fields: Collection[str], *, has_subresource: bool
 ) -> Json:
     changed = change.new if stored == draft.base else rebase(change.old, change.new, stored)
-    fields = {*fields} - ({status.GENERATION} if report is None else set())  # the reconcile has not ended
+    # Without a report the reconcile has not finished, so observedGeneration must not advance yet.
+    fields = {*fields} - ({status.GENERATION} if report is None else set())
     dated = partial(status.with_report, changed, stored, report, now=rfc3339(time.time()))
     if has_subresource:
         return dated(fields=fields, generation=draft.obj.generation)
-    # Each write of the status is a new generation then, and would outdate the conditions of other writers.
+    # Without the status subresource, every status write increments the generation. A generation in our conditions would
+    # force writes that outdate the conditions of other writers, so leave it out.
     fields -= {status.CONDITION_GENERATION}
+    # The spec has changed during the reconcile. Report the generation that the function has seen.
     if _content(draft.current) != _content(draft.obj):
         return dated(fields=fields, generation=draft.obj.generation)
+    # If we have to write, that write creates the next generation, so report that one.
     desired = dated(fields=fields, generation=draft.current.generation)
     return desired if desired == stored else dated(fields=fields, generation=draft.current.generation + 1)
 

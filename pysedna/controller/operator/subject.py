@@ -33,7 +33,7 @@ def has_status(kind: Kind) -> bool:
 class Subject:
     """An object as `model`: an instance of `kind`, or a dict. Raises UndecodableObject.
 
-    It lacks our marks, so that a reconcile can pass its labels and annotations on to selectors and pods.
+    The object may itself be a child. We hide our marks, because functions often copy its labels to selectors and pods.
     """
 
     def __init__(self, obj: Object, kind: Kind) -> None:
@@ -78,7 +78,7 @@ def _decode(obj: Object, kind: Kind) -> Any:
             return from_object(obj, kind)
         data = obj.to_dict()
     except MalformedObjectError as error:
-        # Without the repr of the object: its version would change the message with each write.
+        # The repr has the resourceVersion. In the status, it would change the message with every write.
         raise UndecodableObject(str(error).replace(repr(obj), f"cannot decode {obj.key}")) from None
     return data | {"status": data.get("status") or {}}
 

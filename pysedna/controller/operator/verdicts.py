@@ -14,7 +14,7 @@ class Verdicts:
 
     def __init__(self) -> None:
         self.selects: dict[str, Callable[[Object], bool]] = {}
-        """By reconciler, whether an object is its business. Its own cache may learn later that one no longer is."""
+        """By reconciler, whether it selects an object. If not, its last verdict is stale and is ignored."""
         self._lock = threading.Lock()
         self._verdicts: dict[str, dict[str, Verdict]] = {}  # by uid and reconciler
 
