@@ -11,9 +11,9 @@ import logging
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import replace
-from functools import partial
+from functools import lru_cache, partial
 from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, Unpack, overload
 
@@ -198,8 +198,6 @@ class Manager:
         self._controllers: dict[str, Controller] = {}
         self._transforms: list[Callable[[Object], Object]] = []
         self._begun = self._caches_started = False
-        # Runnables do not declare which caches they read, so they are held until all have synced. None after that.
-        self._held: list[tuple[RunnableGroup, Runnable]] | None = []
         self._abandoned = threading.Event()
         self._switch_interval = SwitchInterval()
         self._runtime = Runtime(self, name, partial(self._on_failure, Runtime.name))
@@ -649,13 +647,8 @@ class Manager:
         valid = callable(getattr(runnable, "run", None)) and not isinstance(runnable, type)
         expect(valid, "runnable", "an object with a method run(stop)", runnable)
         group = self._leaders if needs_leadership else self._others
-        if needs_caches and needs_leadership and self._campaign is not None:
-            runnable = WhenCurrent(runnable, self._required_informers)
-        with self._lock:
-            if needs_caches and self._held is not None and not group.stop.is_set():
-                self._held.append((group, runnable))
-                return
-        group.add(runnable)
+        # Runnables do not declare which caches they read, so they wait for all.
+        group.add(WhenCurrent(runnable, self._required_informers) if needs_caches else runnable)
 
     def add_health_check(self, name: str, check: Check) -> None:
         """Add a check to /healthz, the endpoint for a liveness probe.
@@ -802,15 +795,6 @@ class Manager:
                 _log.warning("manager %s is waiting for caches to sync: %s", self.name, text)
                 next_warning, interval = time.monotonic() + 10.0, _POLL
             self._pause(stop, interval)
-        self._pause(stop, 0.0)
-        self._release_runnables()
-
-    def _release_runnables(self) -> None:
-        with self._lock:
-            held, self._held = self._held or [], None
-        for group, runnable in held:
-            with suppress(ManagerStopped):  # the lease was lost meanwhile, which `run` reports
-                group.add(runnable)
 
     def _required_informers(self) -> list[SharedInformer]:
         """Return all informers but those of kinds that are not served, and optional for each of their controllers."""
@@ -935,14 +919,8 @@ class Manager:
     def _watch_children(self, child: Owns, owner: Kind) -> Watch:
         """Return the watch of a child kind. Whether the owner is namespaced is looked up at the first event."""
         resource = self.client.resource(owner)
-        cluster_scoped: list[bool] = []
-
-        def to_owners(obj: Object) -> Iterable[ObjectKey]:
-            if not cluster_scoped:
-                cluster_scoped.append(not resource.info().namespaced)
-            return owners(owner, cluster_scoped=cluster_scoped[0])(obj)
-
-        return Watch(child.kind, to_owners, child.predicates, **child.keywords())
+        mapping = lru_cache(lambda: owners(owner, cluster_scoped=not resource.info().namespaced))
+        return Watch(child.kind, lambda obj: mapping()(obj), child.predicates, **child.keywords())
 
 
 def runtime_of(manager: Manager) -> Runtime:
