@@ -41,7 +41,6 @@ from pysedna.controller.events.event_correlator import EventRecord
 from pysedna.controller.events.metrics import EventMetrics
 from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
 from pysedna.controller.manager.catch_up import CatchUpMonitor, WhenCurrent
-from pysedna.controller.manager.declarations import Declarations
 from pysedna.controller.manager.election import Campaign, LeaderElection
 from pysedna.controller.manager.health import Check, HealthServer, Page
 from pysedna.controller.manager.runnables import Runnable, RunnableGroup
@@ -50,9 +49,10 @@ from pysedna.controller.manager.switch_interval import SwitchInterval
 from pysedna.controller.operator.reconciler import ObjectReconciler
 from pysedna.controller.operator.spec import ReconcilerSpec, default_name
 from pysedna.controller.operator.verdicts import Verdicts
-from pysedna.controller.rbac.declarations import controller_permits, declared_permit, election_permits
-from pysedna.controller.rbac.permission import Permission
-from pysedna.controller.rbac.resources import Definition
+from pysedna.controller.rbac.declarations import Permit, controller_permits, declared_permit, election_permits
+from pysedna.controller.rbac.permission import Permission, without_redundant
+from pysedna.controller.rbac.resources import Definition, Resources
+from pysedna.controller.rbac.roles import RolePermit
 from pysedna.controller.reconcile.caches import Cache
 from pysedna.controller.reconcile.controller import Controller, Handler
 from pysedna.controller.reconcile.metrics import CollectorRegistry, ControllerMetrics
@@ -64,7 +64,7 @@ from pysedna.controller.reconcile.shard import Shard, shard_name
 from pysedna.controller.reconcile.watches import CacheOptions, Owns, Watch, every_object, own_key, to_all_keys
 from pysedna.controller.reconciler import KeyReconciler, Reconcile, ReconcileResult, reconcile_function
 from pysedna.controller.tasks import ObjectTasks, TaskContext
-from pysedna.controller.webhooks.conversion import Conversion
+from pysedna.controller.webhooks.conversion import Conversion, check_addition
 from pysedna.controller.webhooks.request import AdmissionRequest, Operation
 from pysedna.controller.webhooks.webhook import FailurePolicy, Webhook
 from workqueue import Clock, MonotonicClock, RateLimiter, WorkQueue
@@ -189,7 +189,10 @@ class Manager:
             reflector_config=reflector_config,
         )
         self._clock = clock if clock is not None else MonotonicClock()
-        self._declarations = Declarations(name, namespaces)
+        self._webhooks: dict[str, Webhook] = {}  # by path
+        self._conversions: list[Conversion] = []
+        # Functions, because permits may depend on the scope and the subresources of kinds, which come with the CRDs.
+        self._permits: list[Callable[[Resources], Iterable[Permit | RolePermit]]] = []
         self._verdicts = Verdicts()
         self._requests = RequestPool(name)
         self._graceful_timeout, self._resync = graceful_timeout, resync
@@ -211,7 +214,7 @@ class Manager:
         self._monitor: CatchUpMonitor | None = None
         if leader_election is not None:
             lease = as_key(leader_election.lock)
-            self._declarations.add_permits(lambda resources: election_permits(lease))
+            self._permits.append(lambda resources: election_permits(lease))
             catch_up_timeout = 2 * leader_election.config.lease_duration
             self._monitor = CatchUpMonitor(
                 self._required_informers, can_work=self._can_lead, max_wait=catch_up_timeout, clock=self._clock
@@ -328,7 +331,7 @@ class Manager:
             )
             controller = self._add_controller(name, handler, handler, [*handler.watches, *watches], owned, options)
             handler.attach(controller)
-        self._declarations.add_permits(partial(spec.permits, own))
+        self._permits.append(partial(spec.permits, own))
         return controller
 
     def controller(
@@ -506,7 +509,7 @@ class Manager:
             **keywords,
         )
         self._runtime.threads += self._controllers[name].status().workers
-        self._declarations.add_permits(partial(controller_permits, own, others, owns))
+        self._permits.append(partial(controller_permits, own, others, owns))
         return self._controllers[name]
 
     @overload
@@ -559,11 +562,14 @@ class Manager:
         if not functions:
             raise TypeError("webhook: expected default=, validate= or both")
         added = [Webhook(kind, function, mutating, operations, failure_policy) for function, mutating in functions]
-        self._declarations.add_webhooks(added)
+        with self._lock:
+            if taken := [webhook.path for webhook in added if webhook.path in self._webhooks]:
+                raise DuplicateName(f"manager {self.name!r} already has a webhook at {taken[0]}")
+            self._webhooks |= {webhook.path: webhook for webhook in added}
 
     def webhooks(self) -> list[Webhook]:
         """Return the webhooks declared so far, one per function."""
-        return self._declarations.webhooks()
+        return [*self._webhooks.values()]
 
     def permit(
         self,
@@ -593,7 +599,7 @@ class Manager:
         """
         expect(isinstance(namespace, str | None), "namespace", "a name or None", namespace)
         permit = declared_permit(kind, verbs, namespace, subresource, names)
-        self._declarations.add_permits(lambda resources: [permit])
+        self._permits.append(lambda resources: [permit])
 
     def permissions(self, crds: Iterable[Definition] = ()) -> list[Permission]:
         """Return what the controllers, leader election and `permit` need, sorted. Sends no request.
@@ -603,7 +609,9 @@ class Manager:
         :param crds: the CustomResourceDefinitions of custom kinds, or their `informers.ResourceInfo`. A custom kind
             that is not among them is taken to be namespaced, with the regular English plural as its resource name
         """
-        return self._declarations.permissions(crds)
+        resources = Resources(crds)
+        permits = [permit for declared in self._permits for permit in declared(resources)]
+        return without_redundant(each for permit in permits for each in permit.permissions(resources, self.namespaces))
 
     def conversion(self, hub: type[T], spoke: type[S], *, to_hub: Callable[[S], T], from_hub: Callable[[T], S]) -> None:
         """Declare how objects convert between two versions of a kind. `pysedna run` serves the conversion webhook.
@@ -622,11 +630,14 @@ class Manager:
         :raises ValueError: the classes are not two versions of one kind, the kind already has another hub, or the
             spoke already has a conversion
         """
-        self._declarations.add_conversion(Conversion(hub, spoke, to_hub=to_hub, from_hub=from_hub))
+        conversion = Conversion(hub, spoke, to_hub=to_hub, from_hub=from_hub)
+        with self._lock:
+            check_addition(self._conversions, conversion)
+            self._conversions.append(conversion)
 
     def conversions(self) -> list[Conversion]:
         """Return the conversions declared so far."""
-        return self._declarations.conversions()
+        return [*self._conversions]
 
     def recorder(self, component: str) -> EventRecorder:
         """Return a recorder of Kubernetes events. They are written while the manager runs.
