@@ -88,7 +88,7 @@ class Campaign:
         self._closed = False
         self._cancel = threading.Event()
         self._leadership: leaderelection.Leadership | None = None
-        self._elector = leaderelection.LeaderElector(
+        self.elector = leaderelection.LeaderElector(
             self._lease,
             self.identity,
             settings.config,
@@ -110,22 +110,6 @@ class Campaign:
             raise NotLeading("this manager is not the leader")
         return self._leadership
 
-    def guard(self) -> None:
-        """Raise NotLeading unless this process is the leader at this moment."""
-        self.leadership.guard()
-
-    def check(self) -> None:
-        """Health check: raise if the elector still runs a worker although the lease has expired."""
-        self._elector.check()
-
-    def is_leader(self) -> bool:
-        """Return True if this manager holds the lease now."""
-        return self._elector.is_leader()
-
-    def leader(self) -> tuple[str, float | None]:
-        """Return the identity of the current leader as last seen (empty if there is none), and since when it leads."""
-        return self._elector.leader, self._elector.leader_since
-
     def close(self) -> None:
         """Stop competing for the lease when the manager begins to stop. A lease that is held is kept until `cancel`."""
         with self._lock:
@@ -143,7 +127,7 @@ class Campaign:
 
     def _run(self) -> None:
         try:
-            self._elector.run(self._cancel)
+            self.elector.run(self._cancel)
         except leaderelection.WorkerStuck as error:
             if self._leadership is None or not self._leadership.lost:
                 _log.error("not releasing the lease, it will expire: %s", error)

@@ -236,7 +236,7 @@ class Manager:
             "readyz": {"caches": self._check_caches},
         }
         if self._campaign is not None:
-            self._checks["healthz"]["leader-election"] = self._campaign.check
+            self._checks["healthz"]["leader-election"] = self._campaign.elector.check
         self._pages: dict[str, Page] = {}
         self._http = HealthServer(http, self._checks, self.registry, self._pages) if http is not None else None
         after_fork(self, Manager._after_fork)
@@ -709,11 +709,13 @@ class Manager:
 
         The identity is empty if there is no leader, and this manager's own without leader election.
         """
-        return (self.identity, None) if self._campaign is None else self._campaign.leader()
+        if self._campaign is None:
+            return self.identity, None
+        return self._campaign.elector.leader, self._campaign.elector.leader_since
 
     def is_leader(self) -> bool:
         """Return True if this manager is the leader now, or runs without leader election."""
-        return self._campaign is None or self._campaign.is_leader()
+        return self._campaign is None or self._campaign.elector.is_leader()
 
     @property
     def leadership(self) -> Leadership:
@@ -883,7 +885,7 @@ class Manager:
 
     def _leader_gate(self) -> None:
         if self._campaign is not None:
-            self._campaign.guard()
+            self._campaign.leadership.guard()
         self._gate()
 
     def _gate(self) -> None:
