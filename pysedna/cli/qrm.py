@@ -157,7 +157,6 @@ def command(
         raise click.UsageError("--evict-below cannot be used with --pods or --enable-oom-priority=false")
     set_up_logging(log_level)
 
-    from pysedna.controller.events.metrics import EventMetrics
     from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
     from pysedna.controller.manager.health import Check, HealthServer
     from pysedna.controller.reconcile.metrics import CollectorRegistry
@@ -187,7 +186,7 @@ def command(
         else:
             client = stack.enter_context(connect(kubeconfig, context))
             node_name = node_name or _host_name()
-            events = EventBroadcaster(client, host=node_name, metrics=EventMetrics(registry))
+            events = EventBroadcaster(client, host=node_name, registry=registry)
             events.start()
             stack.callback(events.stop, 2.0)
             pods = ApiPods(client, node_name, ceilings)

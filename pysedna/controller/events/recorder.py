@@ -17,6 +17,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, get_args
 
+from prometheus_client import CollectorRegistry, Counter
+
 from informers import ObjectKey
 from informers.errors import AlreadyExistsError, ForbiddenError, InformersError, NotFoundError
 from informers.objects.models import to_json
@@ -31,7 +33,6 @@ from pysedna.controller.events.event_correlator import (
     Write,
     involved_object,
 )
-from pysedna.controller.events.metrics import EventMetrics
 from workqueue.fork import after_fork
 
 if TYPE_CHECKING:
@@ -76,23 +77,18 @@ class EventBroadcaster:
     """Writes the events that recorders submit, and queues up to `size` per type. Call `start` and `stop` only once.
 
     :param host: the node that the events name as their source, for a program that runs on each node
+    :param registry: for the metric; None does not export it
     """
 
     def __init__(
-        self,
-        client: Client,
-        *,
-        host: str = "",
-        metrics: EventMetrics | None = None,
-        size: int = QUEUE_SIZE,
-        rng: random.Random | None = None,
+        self, client: Client, *, host: str = "", registry: CollectorRegistry | None = None, size: int = QUEUE_SIZE
     ) -> None:
         self._events = client.resource("v1", "Event")
-        self._metrics = metrics
+        description = "Total number of events by result; held_back: rate limited, dropped: the queue was full"
+        self._results = Counter("pysedna_events", description, ["result"], registry=registry)
         self._queue: queue.Queue[EventRecord | None] = queue.Queue()
         self._slots = {type: threading.Semaphore(size) for type in TYPES}  # Normal events cannot crowd out warnings
         self._correlator = Correlator(host=host)
-        self._rng = rng if rng is not None else random.Random()
         self._stopping = threading.Event()
         self._dropping = False  # whether an event was dropped since the queue was last empty
         self._flush_until = 0.0
@@ -186,7 +182,7 @@ class EventBroadcaster:
 
     def _give_up(self, attempt: int) -> bool:
         # The first wait is randomized, so that many clients do not reconnect to a restarted server at the same moment.
-        share = self._rng.random() if attempt == 0 else 1.0
+        share = random.random() if attempt == 0 else 1.0
         return attempt + 1 >= TRIES or self._stopping.wait(RETRY_SECONDS * share)
 
     def _report(self, write: Write, error: InformersError) -> None:
@@ -205,8 +201,7 @@ class EventBroadcaster:
         _log.log(level, "dropped an event, %s: %s %s %s", why, name, event.reason, event.message)
 
     def _count(self, result: str) -> None:
-        if self._metrics is not None:
-            self._metrics.count(result)
+        self._results.labels(result).inc()
 
 
 def _log_event(event: EventRecord, *, repeated: bool) -> None:

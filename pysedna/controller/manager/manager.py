@@ -38,7 +38,6 @@ from pysedna.controller.errors import (
     ShutdownTimeout,
 )
 from pysedna.controller.events.event_correlator import EventRecord
-from pysedna.controller.events.metrics import EventMetrics
 from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
 from pysedna.controller.manager.catch_up import CatchUpMonitor, WhenCurrent
 from pysedna.controller.manager.election import Campaign, LeaderElection
@@ -209,7 +208,7 @@ class Manager:
         self._base_runnables.add(self._runtime)
         self._others = RunnableGroup(f"{name}-others", self._on_failure)
         self._leaders = RunnableGroup(f"{name}-leaders", self._on_failure)
-        self._events = EventBroadcaster(client, metrics=EventMetrics(self.registry))
+        self._events = EventBroadcaster(client, registry=self.registry)
         self._campaign: Campaign | None = None
         self._monitor: CatchUpMonitor | None = None
         if leader_election is not None:

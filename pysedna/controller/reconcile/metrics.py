@@ -31,33 +31,17 @@ class ControllerMetrics:
 
     def __init__(self, registry: CollectorRegistry) -> None:
         label = ["controller"]
-        self._total = Counter(
-            f"{_PREFIX}_reconcile",
-            "Total number of reconciliations by result",
-            ["controller", "result"],
-            registry=registry,
+
+        def counter(name: str, counted: str, *labels: str) -> Counter:
+            return Counter(f"{_PREFIX}_{name}", f"Total number of {counted}", [*label, *labels], registry=registry)
+
+        self._total = counter("reconcile", "reconciliations by result", "result")
+        self._errors = counter("reconcile_errors", "failed reconciliations")
+        self._terminal = counter("terminal_reconcile_errors", "failed reconciliations that are not retried")
+        self._panics = counter(
+            "reconcile_panics", "reconciliations that failed with a programming error, such as TypeError"
         )
-        self._errors = Counter(
-            f"{_PREFIX}_reconcile_errors", "Total number of failed reconciliations", label, registry=registry
-        )
-        self._terminal = Counter(
-            f"{_PREFIX}_terminal_reconcile_errors",
-            "Total number of failed reconciliations that are not retried",
-            label,
-            registry=registry,
-        )
-        self._panics = Counter(
-            f"{_PREFIX}_reconcile_panics",
-            "Total number of reconciliations that failed with a programming error, such as TypeError",
-            label,
-            registry=registry,
-        )
-        self._timeouts = Counter(
-            f"{_PREFIX}_reconcile_timeouts",
-            "Total number of reconciliations that exceeded their timeout",
-            label,
-            registry=registry,
-        )
+        self._timeouts = counter("reconcile_timeouts", "reconciliations that exceeded their timeout")
         self._seconds = Histogram(
             f"{_PREFIX}_reconcile_time_seconds",
             "Duration of reconciliations in seconds",

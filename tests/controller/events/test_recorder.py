@@ -12,7 +12,6 @@ import pytest
 from informers import Client, Object
 from informers.errors import ForbiddenError
 from pysedna.controller import Manager
-from pysedna.controller.events.metrics import EventMetrics
 from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
 from pysedna.controller.reconcile.metrics import CollectorRegistry
 from pysedna.testing import Cluster, FakeClient, FakeRecorder
@@ -104,7 +103,7 @@ def test_a_full_queue_drops_events_of_that_type_without_blocking_and_warns_once(
 ) -> None:
     registry = CollectorRegistry()
     with Client.from_url("http://127.0.0.1:9") as client:
-        broadcaster = EventBroadcaster(client, metrics=EventMetrics(registry), size=3)
+        broadcaster = EventBroadcaster(client, registry=registry, size=3)
         recorder = EventRecorder("tester", broadcaster.submit)
         for number in range(10):
             recorder.event(subject, "Normal", "Flood", str(number))
