@@ -37,17 +37,14 @@ from pysedna.controller.reconcile.controller import Controller, ControllerStatus
 from pysedna.controller.reconcile.predicates import (
     Predicate,
     all_of,
-    annotation_changed,
     any_of,
     field_changed,
     field_selector,
     generation_changed,
-    label_changed,
     label_selector,
     negate,
     owned_by,
     owners,
-    resource_version_changed,
 )
 from pysedna.controller.reconcile.references import named_by
 from pysedna.controller.reconcile.result import Result
@@ -114,7 +111,6 @@ __all__ = [
     "Watch",
     "Webhook",
     "all_of",
-    "annotation_changed",
     "any_of",
     "create_or_update",
     "crd",
@@ -123,7 +119,6 @@ __all__ = [
     "field_changed",
     "field_selector",
     "generation_changed",
-    "label_changed",
     "label_selector",
     "named_by",
     "negate",
@@ -133,7 +128,6 @@ __all__ = [
     "rbac_manifests",
     "readiness",
     "remove_finalizer",
-    "resource_version_changed",
     "rfc3339",
     "rule",
     "set_condition",

@@ -53,14 +53,6 @@ class AsyncClient:
             return AsyncResource(self._client.resource(api_version))
         return AsyncResource(self._client.resource(as_kind(api_version, kind)))
 
-    def resource_by_plural(self, api_version: str, plural: str) -> AsyncResource:
-        """Like `informers.Client.resource_by_plural`, but returns an `AsyncResource`.
-
-        :param api_version: such as "apps/v1"
-        :param plural: such as "deployments"
-        """
-        return AsyncResource(self._client.resource_by_plural(api_version, plural))
-
 
 class AsyncResource(Generic[ModelT]):
     """An `informers.Resource` whose methods are coroutines.

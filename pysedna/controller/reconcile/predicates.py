@@ -29,16 +29,6 @@ def _changed(event: Event, read: Callable[[Object], Any]) -> bool:
     return started or bool(read(event.old) != read(event.new))
 
 
-def resource_version_changed(event: Event) -> bool:
-    """Drop updates that change nothing, such as those of a resync or a relist.
-
-    It is controller-runtime's ``ResourceVersionChangedPredicate``.
-
-    :param event: passes in any case if it is an addition, a deletion, or the start of one
-    """
-    return _changed(event, lambda obj: (obj.uid, obj.resource_version))
-
-
 def generation_changed(event: Event) -> bool:
     """Drop updates that do not change the spec, only status, labels, annotations, finalizers or owners.
 
@@ -49,24 +39,11 @@ def generation_changed(event: Event) -> bool:
     return _changed(event, lambda obj: (obj.uid, obj.generation))
 
 
-def label_changed(event: Event) -> bool:
-    """Drop updates that do not change the labels, like controller-runtime's ``LabelChangedPredicate``.
-
-    :param event: passes in any case if it is an addition, a deletion, or the start of one
-    """
-    return _changed(event, lambda obj: (obj.uid, obj.labels))
-
-
-def annotation_changed(event: Event) -> bool:
-    """Drop updates that do not change the annotations, like controller-runtime's ``AnnotationChangedPredicate``.
-
-    :param event: passes in any case if it is an addition, a deletion, or the start of one
-    """
-    return _changed(event, lambda obj: (obj.uid, obj.annotations))
-
-
 def field_changed(path: str) -> Predicate:
     """Drop updates that do not change a field. A missing field counts as null.
+
+    With "metadata.labels", "metadata.annotations" or "metadata.resourceVersion", it is controller-runtime's
+    ``LabelChangedPredicate``, ``AnnotationChangedPredicate`` or ``ResourceVersionChangedPredicate``.
 
     :param path: names joined by dots, such as "status.phase"
     """

@@ -9,35 +9,35 @@ import pytest
 from pysedna.controller import (
     Predicate,
     all_of,
-    annotation_changed,
     any_of,
     field_changed,
     field_selector,
     generation_changed,
-    label_changed,
     label_selector,
     negate,
     owned_by,
-    resource_version_changed,
 )
 from tests.controller.builders import make_event, make_object
 
+label_changed = field_changed("metadata.labels")
+annotation_changed = field_changed("metadata.annotations")
+resource_version_changed = field_changed("metadata.resourceVersion")
 CHANGES = [generation_changed, label_changed, annotation_changed, resource_version_changed]
 
 
-@pytest.mark.parametrize("predicate", CHANGES, ids=lambda p: p.__name__)
+@pytest.mark.parametrize("predicate", CHANGES)
 def test_additions_and_deletions_pass(predicate: Predicate) -> None:
     assert predicate(make_event(None, make_object()))
     assert predicate(make_event(make_object(), None))
 
 
-@pytest.mark.parametrize("predicate", [*CHANGES, field_changed("spec.size")])
+@pytest.mark.parametrize("predicate", CHANGES)
 def test_the_start_of_a_deletion_passes(predicate: Predicate) -> None:
     deleted = make_object(metadata={"deletionTimestamp": "2030-01-01T00:00:00Z"})
     assert predicate(make_event(make_object(), deleted))
 
 
-@pytest.mark.parametrize("predicate", CHANGES, ids=lambda p: p.__name__)
+@pytest.mark.parametrize("predicate", CHANGES)
 def test_an_update_that_changes_nothing_is_held_back(predicate: Predicate) -> None:
     assert not predicate(make_event(make_object(), make_object()))
 
