@@ -51,10 +51,11 @@ class Tombstone(msgspec.Struct, frozen=True, gc=False):
 
 
 class Delta(msgspec.Struct, frozen=True, gc=False):
-    """One change to one object."""
+    """One change to one object. With `is_merged`, changes that came before it were dropped."""
 
     type: DeltaType
     object: Object | Tombstone
+    is_merged: bool = False
 
     @property
     def key(self) -> ObjectKey:
@@ -395,6 +396,7 @@ def _shorten(deltas: list[Delta]) -> None:
     before = len(deltas)
     while len(deltas) > 1 and _supersedes(last.object, deltas[-2]):
         del deltas[-2]
+        deltas[-1] = Delta(last.type, last.object, is_merged=True)
     if last.type is _DELETED and 1 < len(deltas) < before and deltas[-2].type is _DELETED:
         del deltas[-1]
 

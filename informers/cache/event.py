@@ -28,7 +28,7 @@ class Reason(Enum):
 
     WATCH: the change was received on the watch. INITIAL: the object is part of the first list, or of the replay to a
     handler that was added later. RELIST: found by comparing a new list with the cache. RESYNC: repeated periodically.
-    MERGED: an update that stands for several, because the handler was too slow.
+    MERGED: an update that stands for several, because the informer or the handler was too slow.
     """
 
     WATCH = "watch"

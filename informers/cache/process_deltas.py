@@ -50,7 +50,7 @@ def apply_deltas(
             if not _same_version(obj, cached):
                 cached = _apply_change(obj, cached, Reason.RELIST, events)
         elif _is_changed(obj, cached):
-            cached = _apply_change(obj, cached, Reason.WATCH, events)
+            cached = _apply_change(obj, cached, Reason.MERGED if delta.is_merged else Reason.WATCH, events)
         else:
             dropped += 1
     return cached, dropped
