@@ -81,7 +81,7 @@ class OwnWrites:
 
     def _wait_for_caches(self, key: ObjectKey, timeout: float) -> None:
         with self._lock:
-            waits = list(self._waits.get(key, ()))
+            waits = set(self._waits.get(key, ()))
         for wait in waits:
             wait(timeout)
         if key in self._late:
