@@ -65,7 +65,7 @@ def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write |
         # again.
         if desired.read is not None or completed_run(owner, desired):
             return None
-        if owner.is_deleted and "foregroundDeletion" in owner.obj.finalizers:
+        if owner.is_deleted and "foregroundDeletion" in owner.obj.finalizers and _is_referenced(owner, desired, None):
             return None  # the garbage collector would delete it at once
         return _apply(desired, body_of(owner, desired, None), _ONLY_IF_ABSENT, "created", MISSING)
     relation = marks.relation(stored, owner)
@@ -151,6 +151,16 @@ def release(owner: Owner, stored: Object) -> Write | None:
         return None
     body = {"metadata": {"ownerReferences": _other_references(owner, stored), **_version(stored)}}
     return Write("patch", body, "released", "it is marked to outlive its owner")
+
+
+def update_reference(owner: Owner, stored: Object) -> Write | None:
+    """Return the write that moves the reference to `owner` to its current API version; None if it has that."""
+    if not any(
+        each.uid == owner.obj.uid and each.api_version != owner.obj.api_version for each in stored.owner_references
+    ):
+        return None
+    references = [*_other_references(owner, stored), owner_reference(owner.obj)]
+    return Write("patch", {"metadata": {"ownerReferences": references, **_version(stored)}}, *_TAKEN[Relation.OWN])
 
 
 def needs_finalizer(owner: Owner, desired: Desired) -> bool:

@@ -41,27 +41,26 @@ def decide(owner: Owner, children: Iterable[Object], seen: Policy | None) -> Pol
     finalizers, recorded = owner.obj.finalizers, owner.obj.annotations.get(PROPAGATION)
     if ORPHAN in finalizers or seen == "Orphan" or recorded == annotation(owner.obj, "Orphan"):
         return "Orphan"
-    if FOREGROUND in finalizers or recorded == annotation(owner.obj, "Cascade"):
+    if FOREGROUND in finalizers:
         return "Cascade"
-    shown = _of_children(owner, children)
-    if seen == "Cascade":  # a second request, which the watch has missed, may have orphaned the children after all
-        return None if shown == "Orphan" else seen
-    return shown
-
-
-def _of_children(owner: Owner, children: Iterable[Object]) -> Policy | None:
-    policies: set[Policy] = set()
-    for child in children:
-        if owner.is_referenced_by(child):
-            # A child that is newer than the deletion proves nothing: a reconcile with a stale cache may have created it
-            # after the others were orphaned.
-            if child.metadata["creationTimestamp"] <= owner.obj.metadata["deletionTimestamp"]:
-                policies.add("Cascade")
-        elif not child.owner_references:  # a foreground deletion also releases a child that has a second owner
-            policies.add("Orphan")
+    shown = filter(None, (_of_child(owner, child) for child in children))
+    if seen == "Cascade" or recorded == annotation(owner.obj, "Cascade"):
+        # A second request, which the watch has missed, may have orphaned the children, unless one has its reference.
+        return "Cascade" if next(shown, "Cascade") == "Cascade" or "Cascade" in shown else None
+    if recorded == annotation(owner.obj, None):
+        return None  # `finalize` may have created children since then, which prove nothing
+    policies = set(shown)
     return policies.pop() if len(policies) == 1 else None
 
 
-def annotation(owner: Object, policy: Policy) -> str:
+def _of_child(owner: Owner, child: Object) -> Policy | None:
+    if not owner.is_referenced_by(child):
+        # A foreground deletion also removes the reference, from a child that has a second owner.
+        return None if child.owner_references else "Orphan"
+    # A reconcile with a stale cache may have created the child after the others were orphaned.
+    return "Cascade" if child.metadata["creationTimestamp"] <= owner.obj.metadata["deletionTimestamp"] else None
+
+
+def annotation(owner: Object, policy: Policy | None) -> str:
     """Return the value that records `policy`. With the uid, it does not apply to a copy or a restored owner."""
-    return f"{policy} {owner.uid}"
+    return f"{policy or 'Unknown'} {owner.uid}"

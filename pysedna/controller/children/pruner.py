@@ -68,7 +68,7 @@ class Pruner:
         ]
         to_delete = retention.deletable_now(obsolete, unwritten, only_obstacles=only_obstacles)
         self.left = sorted(child.id for child in left)
-        self._release(left)
+        self._update_references(left)
         self._delete([child for child in to_delete if not self.is_orphaned(child)], stored, _NOT_DESIRED, check=check)
 
     def find_policy(self, seen: Policy | None, applied: Collection[Outcome] = ()) -> None:
@@ -82,8 +82,8 @@ class Pruner:
 
         def write(resource: Resource, current: Object) -> Object:
             self.policy = propagation.decide(replace(owner, obj=current), self._read_witnesses(children), seen)
-            value = self.policy and propagation.annotation(current, self.policy)
-            if value in (None, current.annotations.get(marks.PROPAGATION)):
+            value = propagation.annotation(current, self.policy)
+            if value == current.annotations.get(marks.PROPAGATION):
                 return current
             metadata = {"resourceVersion": current.resource_version, "annotations": {marks.PROPAGATION: value}}
             return resource.patch(current.key, {"metadata": metadata})
@@ -109,7 +109,7 @@ class Pruner:
             if child not in stored and (obj := get_live(self._writer.resource(kind), child.key)) is not None:
                 stored[child] = Stored(obj, kinds[kind].owns)
         children = [*stored.values()]
-        self._release(children)
+        self._update_references(children)
         to_delete = retention.to_finalize(owner, children)
         if self.policy is None and (kept := sorted(child.id for child in to_delete if self.is_orphaned(child))):
             self._writer.warn(
@@ -146,11 +146,13 @@ class Pruner:
                 if live is not None and is_ours and Stored(live, child.owns).retention is not Retention.KEEP:
                     yield live
 
-    def _release(self, children: Sequence[Stored]) -> None:
+    def _update_references(self, children: Sequence[Stored]) -> None:
+        """Make sure that the garbage collector deletes these children with their owner, except those that are kept."""
         owner = self._writer.owner
         for child in children:
-            if child.retention is Retention.KEEP and retention.is_deletable(child.obj, owner):
-                self._writer.remove(child.obj, partial(plan.release, owner))
+            if retention.is_deletable(child.obj, owner):
+                change = plan.release if child.retention is Retention.KEEP else plan.update_reference
+                self._writer.remove(child.obj, partial(change, owner))
 
     def _delete(
         self, to_delete: Sequence[Stored], children: Sequence[Stored], cause: str, *, check: bool = True

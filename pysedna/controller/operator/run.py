@@ -98,8 +98,12 @@ class Run:
         if result is not None and result.requeue_after is not None:
             self._write_status(status.FINALIZING)
             return self._with_delays(result)
-        pruner.find_policy(seen, self._children.outcomes.values())  # the function may have created a child
-        pruner.finalize(self._children.outcomes.values())
+        outcomes = [*self._children.outcomes.values()]
+        if any(outcome.waiting for outcome in outcomes) and (unready := first_unready(outcomes)):
+            self._write_status(status.not_ready(*unready))  # a later stage has yet to be applied
+            return self._with_delays(None)
+        pruner.find_policy(seen, outcomes)  # the function may have created a child
+        pruner.finalize(outcomes)
         if pruner.waits_for is not None:
             waiting = Readiness("InProgress", "it has to be gone before the other children are deleted")
             self._write_status(status.not_ready(pruner.waits_for, waiting))
@@ -177,7 +181,7 @@ class Run:
 
     def _verdict_on_children(self) -> Verdict | None:
         children = self._children
-        if not self._spec.reports_status or (self._subject and self._subject.sets_ready()):
+        if not self._spec.reports_status or self._sets_ready():
             return None
         if unready := first_unready([*children.outcomes.values()]):
             child, state = unready  # the name of a child is no secret, even if a Secret has it as a host name
@@ -193,6 +197,10 @@ class Run:
             return None
         last = self._record.verdict
         return last if last is not None and last.is_lasting else status.NOT_APPLIED
+
+    def _sets_ready(self) -> bool:
+        has_done_all = self._children.is_complete or not self._spec.owns
+        return self._subject is not None and self._subject.sets_ready(or_keeps=has_done_all)
 
     def _change(self) -> Change:
         return self._draft.change(self._draft.before if self._subject is None else self._subject.status())
@@ -229,7 +237,7 @@ class Run:
                 return Report(name)
             combined = self._shared.verdicts.combine(draft.current, name, verdict)
             has_failed = verdict is not None and verdict.is_failure
-            sets_ready = not has_failed and self._subject is not None and self._subject.sets_ready()
+            sets_ready = not has_failed and self._sets_ready()
             return Report(name, None if sets_ready else combined, left)
 
         if left is not None:

@@ -79,7 +79,9 @@ def with_report(
 
     Conditions are never reordered. Some kinds append conditions as a log. If a type repeats, Ready is not added.
     """
-    result = status | ({GENERATION: generation} if GENERATION in fields else {})
+    # Without room for Ready, the old observedGeneration is the only sign that the children have not been applied.
+    is_silent = report is not None and report.ready == NOT_APPLIED and not {CONDITIONS, VERDICTS} <= {*fields}
+    result = status | ({GENERATION: generation} if GENERATION in fields and not is_silent else {})
     conditions, previous = _conditions(status), _conditions(stored)
     if CONDITIONS not in fields or conditions is None:
         return result

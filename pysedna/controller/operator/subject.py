@@ -48,15 +48,19 @@ class Subject:
         """Return the status of the model."""
         return _status(self.model)
 
-    def sets_ready(self) -> bool:
+    def sets_ready(self, *, or_keeps: bool) -> bool:
         """Whether the condition Ready is the reconcile's own.
 
         Only `Status.set` shows that it was set to the value that it had. Otherwise, its reason has to tell.
+
+        :param or_keeps: an unchanged condition that the library has not written counts too
         """
         if isinstance(getattr(self.model, "status", None), Status):
             return (condition := _ready(self.model)) is not None and condition is not self._ready
         ready = status.ready_of(self.status())
-        return ready is not None and (not status.is_ours(ready) or ready != status.ready_of(self.original_status))
+        return ready is not None and (
+            ready != status.ready_of(self.original_status) or (or_keeps and not status.is_ours(ready))
+        )
 
     def other_changes(self) -> list[str]:
         """Return the fields outside the status that have been changed, such as "spec" and "metadata.labels"."""

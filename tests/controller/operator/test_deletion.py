@@ -6,11 +6,11 @@ from typing import Any
 import pytest
 
 from informers import Event, EventType, Object, Reason, RequestTimeout
-from pysedna.controller import Context, Result
+from pysedna.controller import Context, Owns, Result
 from pysedna.controller.children import propagation
 from pysedna.controller.children.marks import CONTROLLER, PROPAGATION, Owner
 from pysedna.testing import FakeClient
-from tests.controller.children.apps import APP, MAP, App, Json, child, condition, definition, naming
+from tests.controller.children.apps import APP, JOB, MAP, App, Json, child, condition, definition, job, naming
 from tests.controller.children.program import Programs
 
 ROLE = ("rbac.authorization.k8s.io/v1", "ClusterRole")
@@ -53,6 +53,8 @@ def app(programs: Programs) -> App:
         pytest.param({"finalizers": ["foregroundDeletion"]}, [], None, "Cascade", id="foreground"),
         pytest.param({"annotations": {PROPAGATION: "Cascade app"}}, [], None, "Cascade", id="recorded"),
         pytest.param({"annotations": {PROPAGATION: "Cascade old"}}, [], None, None, id="recorded before a restore"),
+        pytest.param({"annotations": {PROPAGATION: "Cascade app"}}, [RELEASED], None, None, id="orphaned later"),
+        pytest.param({"annotations": {PROPAGATION: "Unknown app"}}, [REFERENCED], None, None, id="doubt lasts"),
         pytest.param({}, [REFERENCED], None, "Cascade", id="references stay"),
         pytest.param({}, [RELEASED], None, "Orphan", id="references are gone"),
         pytest.param({}, [REFERENCED, RELEASED], None, None, id="children disagree"),
@@ -130,6 +132,23 @@ def test_finalize_can_shut_children_down_one_by_one_unless_they_are_orphaned(
     programs.settle()
     assert len(programs.client.stored(*MAP)) == left
     assert app.get() is None or app.get().finalizers == ("orphan",)
+
+
+def test_an_object_stays_until_the_last_stage_of_finalize_is_applied(app: App) -> None:
+    def reconcile() -> None:
+        app.reconcile(naming([]), JOB, MAP, finalize=naming([job()], [child(MAP)]))
+
+    reconcile()
+    app.client.resource(APP).delete(app.key)
+    reconcile()
+    assert "Job default/a is not ready" in condition(app.get())["message"]
+
+
+def test_finalize_can_create_a_kept_child_during_a_foreground_deletion(app: App) -> None:
+    app.reconcile(naming([]), finalize=naming([]))
+    app.client.resource(APP).delete(app.key, propagation="Foreground")
+    app.reconcile(naming([]), Owns(MAP, keep=True), finalize=naming([child(MAP)]))
+    assert app.get(MAP) is not None
 
 
 def test_an_object_that_waits_for_finalize_is_not_ready(app: App) -> None:

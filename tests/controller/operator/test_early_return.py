@@ -44,6 +44,19 @@ def test_an_early_return_keeps_a_failure_and_claims_nothing_else(
     assert not readiness(app.get()).ready
 
 
+def test_the_ready_of_a_function_does_not_speak_for_a_spec_that_it_has_not_applied() -> None:
+    def succeed(obj: Json, context: Context) -> None:
+        obj["status"]["conditions"] = [{"type": "Ready", "status": "True", "reason": "Done"}]
+
+    app = App(FakeClient(kinds=[definition()]))
+    app.reconcile(succeed, MAP)
+    app.reconcile(wait, MAP)
+    assert condition(app.get())["reason"] == "Done"
+    app.edit(APP, {"spec": {"paused": True}})
+    app.reconcile(wait, MAP)
+    assert condition(app.get())["reason"] == "NotApplied"
+
+
 def test_an_outage_of_the_server_is_no_longer_reported_after_an_early_return() -> None:
     errors: list[Any] = [ServiceUnavailableError("restarting")]
 
