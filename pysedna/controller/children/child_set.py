@@ -208,8 +208,8 @@ class ChildSet:
                 self._attempt.run_all([*writes.values()])
                 continue
             failed_writes = self.writer.with_backoff(writes)
-            for (_, failed), failed_write in failed_writes.items():
-                self.outcomes[failed].error = failed_write.error
+            for (_, child_id), failed_write in failed_writes.items():
+                self.outcomes[child_id].error = failed_write.error
                 self._failed_writes.append(failed_write)
         for child in stage:
             outcome = self.outcomes[child.id]

@@ -141,9 +141,8 @@ class JobReconciler(Generic[S]):
         self._report_created(seen, [child for child in new if child not in absent])
         other = problems.of_failed_write(failure.write) if failure else None
         problem = combine([plan.problem, _write_problem(children, absent, job), other])
-        self._report(
-            replace(snapshot, problem=problem), context, is_done=not (children.failed_writes or absent or failure)
-        )
+        is_done = not (children.failed_writes or absent or failure)
+        self._report(replace(snapshot, problem=problem), context, is_done=is_done)
         if failure is not None and failure is not earlier:
             raise failure.write.error.with_traceback(None)  # for the log and the metrics
         retry = max(0.0, failure.due - self._clock.now()) if failure else None
