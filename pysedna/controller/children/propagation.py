@@ -49,7 +49,7 @@ def decide(owner: Owner, children: Iterable[Object], seen: Policy | None) -> Pol
         return "Cascade" if next(shown, "Cascade") == "Cascade" or "Cascade" in shown else None
     if recorded == annotation(owner.obj, None):
         return None  # `finalize` may have created children since then, which prove nothing
-    policies = set(shown)
+    policies: set[Policy] = set(shown)
     return policies.pop() if len(policies) == 1 else None
 
 
