@@ -29,6 +29,7 @@ def main() -> int:
     with ControlPlane(controllers=CONTROLLERS) as plane:
         for ending in play_seeds(plane, seeds, side_by_side=options.side_by_side, patience=options.patience):
             totals.update(operations=ending.operations, faults=ending.faults, restarts=ending.restarts)
+            totals.update(kept=ending.kept_children, doubts=bool(ending.kept_children))
             if ending.problems:
                 totals["wrong"] += 1
                 _show(ending, folder / f"{totals['wrong']}-seed-{ending.scenario.seed}.log")
@@ -38,7 +39,8 @@ def main() -> int:
         folder.rmdir()
     print(
         f"\n{len(seeds) - totals['wrong']} of {len(seeds)} histories ended right, in {time.monotonic() - started:.0f} s"
-        f" ({totals['operations']} operations, {totals['faults']} faults, {totals['restarts']} restarts)"
+        f" ({totals['operations']} operations, {totals['faults']} faults, {totals['restarts']} restarts)."
+        f" In {totals['doubts']} of them, the operator was in doubt and kept {totals['kept']} children with a warning"
     )
     return 1 if totals["wrong"] else 0
 

@@ -37,6 +37,8 @@ class Network:
         """The uids of the objects that a replica has deleted."""
         self.created_late: dict[str, str] = {}
         """The uids of the objects that were created after a replica had given up the request, with its name."""
+        self.unanswered_far: set[str] = set()
+        """The replicas that were left without an answer to a write in the far namespace."""
 
     def carry(self, request: Request, replica: str) -> Response | None:
         """Take a request to the API server and its response back, or fail to."""
@@ -51,6 +53,9 @@ class Network:
     def _carry_with_fault(self, request: Request, replica: str) -> Response | None:
         fault = self._draw_fault(request)
         what = f"{request.command} {'/'.join(request.target)}" + (f" [{fault}]" if fault else "")
+        is_far_write = request.command in ("POST", "PATCH") and f"/{self._world.far}/" in request.path
+        if is_far_write and fault in ("error", "reset", *_WRITE_FAULTS):
+            self.unanswered_far.add(replica)
         if fault in ("error", "throttle", "reset"):
             self._world.log(replica, what)
             return None if fault == "reset" else refusal(500 if fault == "error" else 429)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from informers import Object
 from informers.objects.views import Json
@@ -23,6 +23,8 @@ class Judge:
     deployment: Deployment
     user: User
     witness: Witness
+    kept: set[str] = field(default_factory=set)
+    """The uids of the children that the operator has rightly kept, because it could not tell what the user wanted."""
 
     def findings(self) -> list[str]:
         """Return what is wrong now."""
@@ -101,13 +103,28 @@ class Judge:
         creator = self.deployment.network.created_late.get(child.uid)
         if any(replica.name == creator for replica in self.deployment.ended):
             return True
-        # A child without its owner reference looks as if it was orphaned, and doubt keeps the data.
-        return owner in user.tampered and self._has_event(owner, "ChildrenKept")
+        if child.uid not in self.kept and self._is_in_doubt(owner) and self._has_warned(child):
+            self.kept.add(child.uid)
+        return child.uid in self.kept
 
-    def _has_event(self, uid: str, reason: str) -> bool:
-        events = self.world.client.resource("v1", "Event")
-        return bool(
-            events.list(namespace=self.world.near, field_selector=f"involvedObject.uid={uid},reason={reason}").items
+    def _is_in_doubt(self, owner: str) -> bool:
+        """Whether the operator had a reason not to know that the deletion of this App cascades."""
+        if (deleted := self.user.deletions.get(owner)) is None:
+            return False
+        is_foreground = "foregroundDeletion" in deleted.finalizers  # the children beside the App go first
+        is_tampered = owner in self.user.tampered  # a child without its owner reference looks orphaned
+        if any(deleted.resource_version in replica.seen_versions for replica in self.deployment.replicas):
+            return is_foreground and is_tampered  # all that is left suggests a second request, which has orphaned them
+        return is_foreground or is_tampered or not self.witness.had_referring_secret(deleted)
+
+    def _has_warned(self, child: Object) -> bool:
+        """Whether the log and an event name `child` as kept. A process that is killed may lose its last events."""
+        if not any("ChildrenKept" in line and str(child.key) in line for line in self.world.warnings):
+            return False
+        selector = f"involvedObject.uid={owner_uid(child)},reason=ChildrenKept"
+        events = self.world.client.resource("v1", "Event").iterate(namespace=self.world.near, field_selector=selector)
+        return any(str(child.key) in event["message"] for event in events) or any(
+            replica.is_killed for replica in self.deployment.ended
         )
 
 
@@ -119,9 +136,9 @@ def _compare(child: Object, manifest: Json, app: Object) -> Iterator[str]:
         yield f"owner reference wrong: {describe(child)} of {describe(app)}"
     elif not references and not app.finalizers:
         yield f"finalizer missing: {describe(app)} has {describe(child)} in another namespace"
-    for field in ("data", "spec"):
-        if field in manifest and (stored := child.to_dict().get(field)) != manifest[field]:
-            yield f"child wrong: {describe(child)} should have {manifest[field]}, but has {stored}"
+    for part in ("data", "spec"):
+        if part in manifest and (stored := child.to_dict().get(part)) != manifest[part]:
+            yield f"child wrong: {describe(child)} should have {manifest[part]}, but has {stored}"
 
 
 def _is_broken(part: Object | None) -> bool:

@@ -39,6 +39,7 @@ CONTROLLERS = ("garbage-collector-controller", "ttl-after-finished-controller")
 
 _STEPS = 50
 _MEAN_PAUSE = 0.12  # seconds between two steps
+_AWAITING = "ObjectReconciler._awaiting"  # keeps an App for 300 s if the creation of a far child may still land
 _GROUP = "HISTORIES_GROUP"  # the variable with the API group of a worker process
 
 
@@ -52,6 +53,7 @@ class Ending:
     operations: int
     faults: int
     restarts: int
+    kept_children: int
 
     def report(self) -> str:
         return "\n".join([str(self.scenario), "", *self.problems, "", *self.log, ""])
@@ -69,6 +71,7 @@ class History:
 
     def play(self) -> Ending:
         world, user, network = self._world, self._user, self._network
+        kept: set[str] = set()
         try:
             with ExitStack() as stack:
                 stack.enter_context(_logging_to(world))
@@ -76,11 +79,11 @@ class History:
                 stack.callback(user.sweep)
                 witness = stack.enter_context(closing(Witness(world)))
                 stack.callback(self._deployment.close)
-                self._play(Judge(world, self._operator, self._deployment, user, witness))
+                self._play(Judge(world, self._operator, self._deployment, user, witness, kept))
         except Exception:  # noqa: BLE001 - reported with the seed and the log
             world.report(f"the test has failed: {traceback.format_exc()}")
-        restarts = len(self._deployment.ended)
-        return Ending(self._scenario, world.problems, world.lines, user.operations, network.faults, restarts)
+        counts = user.operations, network.faults, len(self._deployment.ended), len(kept)
+        return Ending(self._scenario, world.problems, world.lines, *counts)
 
     def _play(self, judge: Judge) -> None:
         user, network = self._user, self._network
@@ -123,7 +126,8 @@ class History:
 
     def _settle(self, findings: Callable[[], list[str]] = list) -> bool:
         """Wait until there are no findings and the operator has come to rest. Report them if that does not happen."""
-        deadline, pause = time.monotonic() + self._patience, 0.3
+        correction = 2 ** max(self._user.ready_overwrites.values(), default=0)  # Ready is corrected after 1, 2, 4 ... s
+        deadline, pause = time.monotonic() + self._patience + correction, 0.3
         while time.monotonic() < deadline:
             self._deployment.maintain()
             self._user.complete_all_jobs()
@@ -148,7 +152,12 @@ class History:
             text = str(value) if isinstance(value, ObjectKey | str) else ""
             return text in uids or (text.startswith(prefixes) and text != f"{world.near}/leader")
 
-        found = {holder for replica in self._deployment.replicas for holder in holders(replica.manager, is_trace)}
+        found = {
+            holder
+            for replica in self._deployment.replicas
+            for holder in holders(replica.manager, is_trace)
+            if holder != _AWAITING or replica.name not in self._network.unanswered_far
+        }
         return [f"remembered: a deleted object in {holder}" for holder in sorted(found)]
 
 
@@ -161,6 +170,8 @@ class _LogHandler(logging.Handler):
 
     def emit(self, record: logging.LogRecord) -> None:
         self._world.log(record.levelname, record.getMessage())
+        if record.levelno == logging.WARNING:
+            self._world.warnings.append(record.getMessage())
         error = record.exc_info[1] if record.exc_info else None
         if error is not None and not isinstance(error, InformersError | ControllerError | ElectionError):
             self._world.report(f"unexpected exception: {''.join(traceback.format_exception(error))}")

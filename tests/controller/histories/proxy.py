@@ -138,6 +138,7 @@ class Request(BaseHTTPRequestHandler):
                 if self._ending:
                     return
                 self._write_chunk(line)
+                self.server.delivered(self.target[0], line)
 
     def _write_chunk(self, data: bytes) -> None:
         self.wfile.write(b"%x\r\n%s\r\n" % (len(data), data))
@@ -147,13 +148,16 @@ class Proxy(ThreadingHTTPServer):
     """Serves at `url` until `close`, without TLS or credentials.
 
     :param decide: gets each request but watches. Returns `Request.forward()`, a `refusal`, or None for no response
+    :param delivered: gets the plural and the line of each event that has been sent to the client
     """
 
     request_queue_size = 128
 
-    def __init__(self, kubeconfig: str, decide: Callable[[Request], Response | None]) -> None:
+    def __init__(
+        self, kubeconfig: str, decide: Callable[[Request], Response | None], delivered: Callable[[str, bytes], None]
+    ) -> None:
         super().__init__(("127.0.0.1", 0), Request)
-        self.upstream, self.decide = _upstream(kubeconfig), decide
+        self.upstream, self.decide, self.delivered = _upstream(kubeconfig), decide, delivered
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.watches: set[Request] = set()
         self._held: set[str] = set()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import random
 from typing import Any
 
@@ -22,8 +23,10 @@ class Replica:
     def __init__(self, name: str, deployment: Deployment) -> None:
         world = deployment.world
         self.name, self._world, self._network = name, world, deployment.network
-        self.is_ending = self._is_killed = False
-        self.proxy = Proxy(deployment.kubeconfig, self._decide)
+        self.is_ending = self.is_killed = False
+        self.seen_versions: set[str] = set()
+        """The versions of Apps that a watch has brought as a change, while its controllers were at work."""
+        self.proxy = Proxy(deployment.kubeconfig, self._decide, self._note_event)
         self.manager = Manager(
             Client.from_url(self.proxy.url, timeout=REQUEST_TIMEOUT),
             name=world.name,
@@ -41,7 +44,7 @@ class Replica:
         """Begin to stop. With `kill`, no further request gets through, not even the one that releases a Lease."""
         self._world.log(self.name, "is killed" if kill else "is asked to stop")
         self.is_ending = True
-        self._is_killed |= kill
+        self.is_killed |= kill
         self.running.request_stop()
 
     def close(self) -> None:
@@ -58,7 +61,12 @@ class Replica:
         return self.is_ending or any(queue.ready or queue.processing for queue in queues)
 
     def _decide(self, request: Request) -> Response | None:
-        return None if self._is_killed else self._network.carry(request, self.name)
+        return None if self.is_killed else self._network.carry(request, self.name)
+
+    def _note_event(self, plural: str, line: bytes) -> None:
+        is_at_work = all(controller.status().runs for controller in self.manager.controllers())
+        if plural == "apps" and is_at_work and (event := json.loads(line))["type"] == "MODIFIED":
+            self.seen_versions.add(event["object"]["metadata"]["resourceVersion"])
 
 
 class Deployment:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
@@ -49,6 +50,10 @@ class User:
         """The Apps that were deleted with their children."""
         self.orphaned: set[str] = set()
         """The Apps that were deleted without them."""
+        self.deletions: dict[str, Object] = {}
+        """For each App that a finalizer has held, the version that the delete request produced."""
+        self.ready_overwrites: Counter[str] = Counter()
+        """How often the Ready condition of each App was replaced."""
         self.tampered: set[str] = set()
         """The Apps of which a child lost its owner reference by an edit."""
         self.unreferenced: set[str] = set()
@@ -124,6 +129,7 @@ class User:
             wrong = ready | {"status": "False", "reason": "Overwritten"}
             patch = {"metadata": {"resourceVersion": app.resource_version}, "status": {"conditions": [*others, wrong]}}
             self._apps.patch(app.key, patch, subresource="status")
+            self.ready_overwrites[app.uid] += 1
 
     def delete(self, app: Object) -> None:
         self._delete(app, self._dice.choice(("Background", "Foreground")))
@@ -212,10 +218,12 @@ class User:
             (self.orphaned if propagation == "Orphan" else self.cascaded).add(app.uid)
             try:
                 # Without the precondition, the API server overlooks a finalizer that is added during this request.
-                self._apps.delete(app.key, propagation=propagation, resource_version=app.resource_version)
+                left = self._apps.delete(app.key, propagation=propagation, resource_version=app.resource_version)
             except ConflictError:
                 app = self._apps.get(app.key)
             else:
+                if left is not None and left.deletion_timestamp is not None:
+                    self.deletions[app.uid] = left
                 return
 
     def _new_spec(self, migration: int) -> Json:

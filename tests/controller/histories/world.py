@@ -32,6 +32,7 @@ class World:
         self.child_kinds = [CONFIG_MAP, SECRET, self.part, *[JOB] * scenario.has_job]
         self.apps = client.resource(f"{group}/v1", "App")
         self.lines: list[str] = []
+        self.warnings: list[str] = []
         self.problems: list[str] = []
         self._start = time.monotonic()
 
