@@ -86,6 +86,18 @@ def test_an_operator_that_was_down_deletes_on_evidence_and_otherwise_names_what_
     assert bool(programs.client.stored(*ROLE)) == ("ChildrenKept: kept ClusterRole a" in caplog.text) == (not near)
 
 
+def test_children_are_named_if_only_a_missing_owner_reference_keeps_them(
+    app: App, programs: Programs, caplog: pytest.LogCaptureFixture
+) -> None:
+    app.reconcile(reconcile := naming([child(ROLE), child(MAP)]), ROLE, MAP)
+    app.client.resource(MAP).patch(app.key, {"metadata": {"ownerReferences": None}})
+    app.client.resource(APP).delete(app.key)
+    app.reconcile(reconcile, ROLE, MAP)
+    assert app.get() is None
+    assert programs.client.stored(*ROLE)
+    assert "ChildrenKept: kept ClusterRole a" in caplog.text
+
+
 def test_orphaning_is_recognized_although_the_cache_of_the_children_lags(app: App, programs: Programs) -> None:
     app.reconcile(reconcile := naming([child(ROLE), child(MAP)]), ROLE, MAP, name="apps")
     app.client.resource(APP).delete(app.key, propagation="Orphan")
