@@ -179,7 +179,7 @@ class Controller:
         self._fatal: BaseException | None = None
         # IDs count up from a random one. Reading random bytes each time would hand the interpreter to other threads.
         self._id_prefix = str(uuid.uuid4())[:-12]
-        self._metrics = metrics.register(name, workers, lambda: self._active)
+        self._count = metrics.register(name, workers, lambda: self._active)
         self._recorder = recorder or EventRecorder(name, lambda event: None)
 
     @property
@@ -339,13 +339,14 @@ class Controller:
         finally:
             attempt.close()
             took = self._clock.now() - began
-            timed_out = decision.timed_out or (self._timeout is not None and took > self._timeout)
-            self._metrics.observe(decision, took, timed_out=timed_out)
+            if self._timeout is not None and took > self._timeout:
+                decision = replace(decision, timed_out=True)
+            self._count(decision, took)
             with self._lock:
                 self._active -= 1
                 self._runs += 1
                 self._seconds += took
-        if timed_out:
+        if decision.timed_out:
             attempt.log.warning("reconcile took %.3f s, more than its timeout of %s s", took, self._timeout)
         if isinstance(outcome, Exception):
             self._report(key, attempt, outcome, decision)
@@ -432,7 +433,7 @@ class Controller:
         if repeated:
             attempt.log.debug("reconcile failed again: %s", message)
             return
-        expected = isinstance(error, InformersError | TemporaryError | TerminalError) or decision.timed_out
+        expected = isinstance(error, InformersError | TemporaryError | TerminalError | Cancelled)
         reference = "" if expected else self._tracebacks.reference(error)
         what = "failed and will not be retried" if decision.terminal else "failed and will be retried"
         if reference is None and secrets:

@@ -8,14 +8,13 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
 
 from prometheus_client import REGISTRY, CollectorRegistry, Counter, Gauge, Histogram, Metric
 from prometheus_client.exposition import choose_encoder
 
 from pysedna.controller.reconcile.result import Decision, Ending
 
-__all__ = ["CollectorRegistry", "ControllerMetrics", "ProcessRegistry", "RunMetrics", "exposition"]
+__all__ = ["CollectorRegistry", "ControllerMetrics", "ProcessRegistry", "exposition"]
 
 _SECONDS = (
     *(0.005, 0.01, 0.025, 0.05, 0.1, 0.15, 0.2, 0.25, 0.3, 0.35, 0.4, 0.45, 0.5, 0.6, 0.7, 0.8, 0.9, 1.0),
@@ -24,6 +23,9 @@ _SECONDS = (
 _PREFIX = "controller_runtime"
 
 _log = logging.getLogger(__name__)
+
+Observe = Callable[[Decision, float], None]
+"""Counts a reconcile that has ended after this many seconds."""
 
 
 class ControllerMetrics:
@@ -56,46 +58,32 @@ class ControllerMetrics:
             f"{_PREFIX}_active_workers", "Number of workers that are reconciling", label, registry=registry
         )
 
-    def register(self, controller: str, workers: int, active: Callable[[], int]) -> RunMetrics:
+    def register(self, controller: str, workers: int, active: Callable[[], int]) -> Observe:
         """Export the metrics of a controller, starting at 0. `active` returns how many workers are reconciling."""
         self._workers.labels(controller).set(workers)
         self._active.labels(controller).set_function(active)
+        # Looked up only once, because that takes longer than counting.
         counted = [ending for ending in Ending if ending is not Ending.ABANDONED]
-        return RunMetrics(
-            total={ending: self._total.labels(controller, ending.value) for ending in counted},
-            errors=self._errors.labels(controller),
-            terminal=self._terminal.labels(controller),
-            panics=self._panics.labels(controller),
-            timeouts=self._timeouts.labels(controller),
-            observe_seconds=self._seconds.labels(controller).observe,
-        )
+        total = {ending: self._total.labels(controller, ending.value) for ending in counted}
+        errors, terminal = self._errors.labels(controller), self._terminal.labels(controller)
+        panics, timeouts = self._panics.labels(controller), self._timeouts.labels(controller)
+        durations = self._seconds.labels(controller)
 
+        def observe(decision: Decision, seconds: float) -> None:
+            durations.observe(seconds)
+            if decision.timed_out:
+                timeouts.inc()
+            if decision.ending is Ending.ABANDONED:
+                return
+            total[decision.ending].inc()
+            if decision.ending is Ending.ERROR:
+                errors.inc()
+            if decision.terminal:
+                terminal.inc()
+            if decision.panic:
+                panics.inc()
 
-@dataclass(frozen=True, slots=True)
-class RunMetrics:
-    """The metrics of one controller. Looking them up by their labels would take longer than counting."""
-
-    total: dict[Ending, Counter]
-    errors: Counter
-    terminal: Counter
-    panics: Counter
-    timeouts: Counter
-    observe_seconds: Callable[[float], None]
-
-    def observe(self, decision: Decision, seconds: float, *, timed_out: bool) -> None:
-        """Count a reconcile that ended. `timed_out`: it exceeded its timeout."""
-        self.observe_seconds(seconds)
-        if timed_out:
-            self.timeouts.inc()
-        if decision.ending is Ending.ABANDONED:
-            return
-        self.total[decision.ending].inc()
-        if decision.ending is Ending.ERROR:
-            self.errors.inc()
-        if decision.terminal:
-            self.terminal.inc()
-        if decision.panic:
-            self.panics.inc()
+        return observe
 
 
 class ProcessRegistry(CollectorRegistry):
