@@ -17,7 +17,6 @@ from typing import Any
 from informers import Client, Object, ObjectKey
 from informers.errors import describe_exception
 from informers.objects.models import from_object
-from informers.redaction import redact
 from pysedna.controller.context import Context
 from pysedna.controller.errors import TemporaryError
 from pysedna.controller.reconcile.attempt import Attempt
@@ -170,7 +169,7 @@ class ObjectTasks:
             task.failures, task.restart_at, what = failures + 1, now + delay, f" and starts again in {delay:g} s"
         secrets = task.attempt.seen_secrets.values()
         has_traceback = not secrets and not decision.terminal and not isinstance(error, TemporaryError)
-        message = redact(describe_exception(error), secrets)
+        message = task.attempt.seen_secrets.redact(describe_exception(error))
         task.attempt.log.error("the task has failed%s: %s", what, message, exc_info=error if has_traceback else None)
 
     def _start(self, cached: Object, obj: Object, attempt: Attempt, failures: int) -> _Task:

@@ -10,7 +10,6 @@ from typing import Any
 
 from informers import AlreadyExistsError, Client, ConflictError, ForbiddenError, InformersError, Object, Resource
 from informers.errors import RequestError, describe_exception
-from informers.redaction import redact
 from leaderelection import NotLeading
 from pysedna.controller.arguments import expect
 from pysedna.controller.children.child_set import ChildSet
@@ -316,8 +315,7 @@ class Run:
         return None
 
     def _redacted(self, text: str) -> str:
-        text = redact(text, self._attempt.seen_secrets.values())
-        return text.encode(errors="backslashreplace").decode()[: status.MESSAGE_LIMIT]  # JSON has no lone surrogates
+        return self._attempt.seen_secrets.redact(text)[: status.MESSAGE_LIMIT]
 
 
 def _is_expected(error: Exception) -> bool:

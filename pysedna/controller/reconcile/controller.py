@@ -423,7 +423,7 @@ class Controller:
             attempt.log.info("reconcile interrupted: %s", error)
             return
         secrets = attempt.seen_secrets.values()
-        message = redact(describe_exception(error), secrets).encode(errors="backslashreplace").decode()
+        message = attempt.seen_secrets.redact(describe_exception(error))
         with self._lock:
             self._failures += 1
             self._last_error = message

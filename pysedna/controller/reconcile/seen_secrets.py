@@ -11,6 +11,8 @@ from typing import Any
 
 import msgspec
 
+from informers.redaction import redact
+
 SECRET = ("v1", "Secret")
 _LIMIT = 10_000
 _BODIES = 16  # of responses, which are kept until they are decoded
@@ -44,6 +46,10 @@ class SeenSecrets:
         """Return each value as text, as the repr of its bytes, and in base64. `redact` knows how these get escaped."""
         with self._lock:
             return {*self._decoded, *_values(self._bodies), *_values(self._seen)}
+
+    def redact(self, text: str) -> str:
+        """Return `text` without credentials and these values, and without lone surrogates, which JSON cannot carry."""
+        return redact(text, self.values()).encode(errors="backslashreplace").decode()
 
 
 def _values(objects: Iterable[Mapping[str, Any] | bytes]) -> Iterator[str]:

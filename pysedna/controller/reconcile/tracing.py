@@ -12,7 +12,6 @@ from opentelemetry.trace import Span, StatusCode, Tracer
 
 from informers import ObjectKey
 from informers.errors import describe_exception
-from informers.redaction import redact
 from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.result import Ending, Result, decide
 
@@ -50,9 +49,7 @@ def traced(
 
 
 def _record(span: Span, error: Exception, attempt: Attempt) -> None:
-    def safe(text: str) -> str:
-        return redact(text, attempt.seen_secrets.values()).encode(errors="backslashreplace").decode()
-
+    safe = attempt.seen_secrets.redact
     name, message = type(error).__name__, safe(describe_exception(error))
     stack = safe("".join(traceback.format_exception(error)))
     span.add_event("exception", {"exception.type": name, "exception.message": message, "exception.stacktrace": stack})
