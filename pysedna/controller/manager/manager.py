@@ -343,12 +343,7 @@ class Manager:
         watches: Sequence[Watch] = (),
         predicates: Sequence[Predicate] = (),
         cache: CacheOptions | None = None,
-        workers: int | None = None,
-        timeout: float | None = None,
-        rate_limiter: RateLimiter[ObjectKey] | None = None,
-        min_interval: float = 0.0,
-        event_delay: Callable[[ObjectKey, Event], float] | None = None,
-        needs_leadership: bool = True,
+        **options: Unpack[WorkerOptions],
     ) -> Controller:
         """Add a controller. Its workers start when its caches have synced and the election is won.
 
@@ -371,15 +366,8 @@ class Manager:
         :raises ManagerStopped: the manager is stopping or has stopped
         """
         function = reconcile_function(reconcile)
-        options = WorkerOptions(
-            workers=_workers(workers, function),
-            timeout=timeout,
-            rate_limiter=rate_limiter,
-            min_interval=min_interval,
-            event_delay=event_delay,
-            needs_leadership=needs_leadership,
-        )
-        shard = self._shard if needs_leadership else None
+        options["workers"] = _workers(options.get("workers"), function)
+        shard = self._shard if options.get("needs_leadership", True) else None
         own, owned = _own_watch(kind, predicates, cache, shard), _as_owns(owns)
         with self._adding(name, watches, options):
             sources = [own, *(self._watch_children(child, kind) for child in owned), *watches]
