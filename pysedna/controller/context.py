@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import builtins
 import inspect
-import logging
 import threading
 from collections.abc import Callable, Coroutine, Iterable, Sequence
 from contextlib import suppress
+from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
@@ -32,17 +32,14 @@ T = TypeVar("T")
 Labels = LabelSelector | str | None
 
 
+@dataclass
 class Reconciling:
     """What a context has in a reconcile of `Manager.reconciler`, besides the attempt."""
 
-    def __init__(
-        self,
-        children: ChildSet,
-        save_status: Callable[[], None],
-        update_status: Callable[[Callable[[Any], None]], bool],
-    ) -> None:
-        self.children, self.save_status, self.update_status = children, save_status, update_status
-        self.coroutines: list[tuple[str, Coroutine[Any, Any, Any]]] = []
+    children: ChildSet
+    save_status: Callable[[], None]
+    update_status: Callable[[Callable[[Any], None]], bool]
+    coroutines: list[tuple[str, Coroutine[Any, Any, Any]]] = field(default_factory=list)
 
     def check_awaited(self) -> None:
         """Raise TypeError if the reconcile has not awaited a method. It would report children that do not exist."""
@@ -72,9 +69,6 @@ class Context:
     :param clock: the clock of `deadline`; monotonic time by default
     :param gate: called before each request; raises `NotLeading` or `Cancelled` to forbid it
     :param deadline: when the reconcile times out, in seconds on `clock`; None means never
-    :param priority: the priority that the key had in the queue
-    :param reconcile_id: unique for each reconcile
-    :param log: the controller's logger adds controller, key and reconcile_id to each record
     :param recorder: records events under the name of the controller; by default they are dropped
     :param lifespans: what `state` returns for each lifespan
     """
@@ -87,24 +81,22 @@ class Context:
         clock: Clock | None = None,
         gate: Gate = lambda: None,
         deadline: float | None = None,
-        priority: int = 0,
-        reconcile_id: str = "",
-        log: logging.Logger | logging.LoggerAdapter[Any] | None = None,
         recorder: EventRecorder | None = None,
         lifespans: Values | None = None,
     ) -> None:
-        given = {"stop": stop, "clock": clock, "log": log, "recorder": recorder, "lifespans": lifespans}
+        given = {"stop": stop, "clock": clock, "recorder": recorder, "lifespans": lifespans}
         options: dict[str, Any] = {name: value for name, value in given.items() if value is not None}
-        self._bind(
-            Attempt(client, gate=gate, deadline=deadline, priority=priority, reconcile_id=reconcile_id, **options)
-        )
+        self._bind(Attempt(client, gate=gate, deadline=deadline, **options))
 
     def _bind(self, attempt: Attempt, reconciling: Reconciling | None = None) -> None:
         self.stop = attempt.stop
         self.deadline = attempt.deadline
         self.priority = attempt.priority
+        """The priority that the key had in the queue."""
         self.reconcile_id = attempt.reconcile_id
+        """Unique for each reconcile."""
         self.log = attempt.log
+        """A logger that adds controller, key and reconcile_id to each record."""
         self.recorder = attempt.recorder
         self._attempt, self._reader, self._reconciling = attempt, attempt.reader, reconciling
 
