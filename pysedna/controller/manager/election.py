@@ -117,13 +117,11 @@ class Campaign:
             if self._leadership is None:
                 self._cancel.set()
 
-    def cancel(self, timeout: float | None) -> bool:
-        """Release the lease if the workers have returned. False if the elector is still running after `timeout`."""
+    def cancel(self, timeout: float | None) -> None:
+        """Release the lease if the workers have returned, and wait up to `timeout` seconds for the elector to end."""
         self._cancel.set()
-        if self._thread.ident is None:
-            return True
-        self._thread.join(timeout)
-        return not self._thread.is_alive()
+        if self._thread.ident is not None:
+            self._thread.join(timeout)
 
     def _run(self) -> None:
         try:

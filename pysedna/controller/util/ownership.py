@@ -135,7 +135,9 @@ def create_or_update(
     :raises ConflictError: or AlreadyExistsError, after a concurrent write; let the reconcile be retried
     """
     _expect_resource(resource)
-    template = _template(desired)
+    metadata = desired.get("metadata") if isinstance(desired, Mapping) else None
+    expect(isinstance(metadata, Mapping) and metadata.get("name"), "desired", "an object with a metadata.name", desired)
+    template = Object.from_dict(desired)
     expect(callable(mutate), "mutate", "a function", mutate)
     if isinstance(resource.backend, GuardedBackend):
         kind = GroupVersionKind(resource.api_version, resource.info().kind)
@@ -149,7 +151,7 @@ def _write(
     resource: Resource,
     template: Object,
     current: Object | None,
-    mutate: Callable[[dict[str, Any]], None],
+    mutate: Callable[[dict[str, Any]], object],
     *,
     owner: Object | None,
     adopt: bool,
@@ -157,7 +159,9 @@ def _write(
     if current is not None and owner is not None:
         _check_owner(current, owner_reference(owner), adopt=adopt)
     draft = (template if current is None else current).to_dict()
-    _mutate(draft, mutate)
+    returned = mutate(draft)
+    if isinstance(returned, Mapping) and returned is not draft and "metadata" in returned:
+        raise TypeError("mutate must change its argument in place and return None, but it returned another object")
     if owner is not None:
         set_controller_reference(draft, owner, adopt=True)
     if current is None:
@@ -171,18 +175,6 @@ def _write(
     draft["metadata"]["resourceVersion"] = current.resource_version
     stored = resource.replace(draft)
     return stored, "unchanged" if stored.resource_version == current.resource_version else "updated"
-
-
-def _template(desired: Mapping[str, Any]) -> Object:
-    metadata = desired.get("metadata") if isinstance(desired, Mapping) else None
-    expect(isinstance(metadata, Mapping) and metadata.get("name"), "desired", "an object with a metadata.name", desired)
-    return Object.from_dict(desired)
-
-
-def _mutate(draft: dict[str, Any], mutate: Callable[[dict[str, Any]], object]) -> None:
-    returned = mutate(draft)
-    if isinstance(returned, Mapping) and returned is not draft and "metadata" in returned:
-        raise TypeError("mutate must change its argument in place and return None, but it returned another object")
 
 
 def add_finalizer(resource: Resource, obj: Object, finalizer: str) -> Object:

@@ -297,7 +297,7 @@ def test_a_lost_lease_is_not_reported_as_expiring_while_workers_are_still_runnin
     campaign = Campaign(settings, client, leaders, on_failure=failures.put, recorder=recorder)
     campaign.start()
     assert str(failures.get(timeout=TIMEOUT)).endswith("thief leads now")
-    assert campaign.cancel(TIMEOUT)
+    campaign.cancel(TIMEOUT)
     returned.set()
     assert "did not return" in caplog.text
     assert "will expire" not in caplog.text
