@@ -328,7 +328,7 @@ class Manager:
             handler = ObjectReconciler(
                 spec, own, cache_of=self._cache, clock=self._clock, verdicts=self._verdicts, shard=shard
             )
-            controller = self._add_controller(name, handler, handler, [*handler.watches, *watches], owned, options)
+            controller = self._add_controller(name, handler, [*handler.watches, *watches], owned, options)
             handler.attach(controller)
         self._permits.append(partial(spec.permits, own))
         return controller
@@ -355,6 +355,7 @@ class Manager:
         :param watches: further kinds, each with its own mapping to keys
         :param predicates: filter the events of `kind` itself
         :param cache: which objects of `kind` are cached, and so reconciled
+        :param options: the following keywords
         :param workers: how many keys are reconciled at once; by default 1, and 16 for an ``async def`` function
         :param timeout: seconds that a reconcile may take; cooperative, see `Context.check`
         :param rate_limiter: the backoff of failed keys; by default from 5 ms to 1000 s
@@ -372,7 +373,7 @@ class Manager:
         with self._adding(name, watches, options):
             sources = [own, *(self._watch_children(child, kind) for child in owned), *watches]
             handler = KeyReconciler(function, self._cache(own), shard)
-            return self._add_controller(name, handler, reconcile, sources, owned, options)
+            return self._add_controller(name, handler, sources, owned, options)
 
     @overload
     def task(
@@ -417,7 +418,7 @@ class Manager:
 
         with self._adding(name, (), {}):
             tasks = ObjectTasks(name, work, self._cache(own), self._runtime, reconcile)
-            tasks.enqueue = self._add_controller(name, tasks, tasks, [own], [], {}).enqueue
+            tasks.enqueue = self._add_controller(name, tasks, [own], [], {}).enqueue
             self._leaders.add(tasks)
 
     def lifespan(self, function: Lifespan[Any]) -> None:
@@ -467,13 +468,7 @@ class Manager:
         group.add(self._controllers[name])
 
     def _add_controller(
-        self,
-        name: str,
-        handler: Handler,
-        reconciler: object,
-        watches: list[Watch],
-        owns: list[Owns],
-        options: WorkerOptions,
+        self, name: str, handler: Handler, watches: list[Watch], owns: list[Owns], options: WorkerOptions
     ) -> Controller:
         own, *others = watches
         keywords: dict[str, Any] = {**options}
@@ -492,7 +487,6 @@ class Manager:
             resync=self._resync,
             selected_only=isinstance(handler, KeyReconciler),
             run_all=self._requests.run_all,
-            reconciler=reconciler,
             **keywords,
         )
         self._runtime.threads += self._controllers[name].status().workers

@@ -93,7 +93,7 @@ class Controller:
     """Reconciles the objects of one kind. Created by `Manager.controller` and run by the manager.
 
     :param name: labels logs, metrics and threads
-    :param handler: called for each key
+    :param reconciler: called for each key; kept as an attribute
     :param sources: each watch with its informer, starting with that of the controller's own kind
     :param client: the client behind `Context.client`
     :param queue: holds the keys; the controller shuts it down
@@ -109,7 +109,6 @@ class Controller:
     :param resync: seconds after which a key at rest is reconciled again; 0 for never
     :param selected_only: drop mapped keys that the selectors of its own cache exclude, which would look deleted
     :param run_all: sends the independent requests of a reconcile
-    :param reconciler: what `handler` stands for; kept as an attribute
     :param needs_leadership: whether the manager runs it only on the leader; kept as an attribute
     :raises ValueError: `workers` or `timeout` is not positive, or `min_interval` is negative or infinite
     """
@@ -117,7 +116,7 @@ class Controller:
     def __init__(
         self,
         name: str,
-        handler: Handler,
+        reconciler: Handler,
         sources: Sequence[tuple[Watch, SharedInformer]],
         *,
         client: Client,
@@ -134,7 +133,6 @@ class Controller:
         resync: float = 0.0,
         selected_only: bool = False,
         run_all: RunAll = one_by_one,
-        reconciler: object = None,
         needs_leadership: bool = True,
     ) -> None:
         expect(isinstance(workers, int), "workers", "a whole number", workers)
@@ -151,7 +149,6 @@ class Controller:
         self.needs_leadership = needs_leadership
         self.queue = queue
         self.reconciler = reconciler
-        self._reconcile = handler
         self._sources = list(sources)
         self.caches = [Cache(kind_of(watch.kind), watch, informer) for watch, informer in sources]
         self.cache = self.caches[0]
@@ -404,7 +401,7 @@ class Controller:
     def _call(self, key: ObjectKey, attempt: Attempt) -> Result | Exception | None:
         token = on_unsynced_read.set(self._require_sync)
         try:
-            result: object = self._reconcile(key, attempt)
+            result: object = self.reconciler(key, attempt)
             if result is not None and inspect.isawaitable(result):
                 result = self._run_coroutine(result, attempt)
         except Exception as error:  # noqa: BLE001 - any failure of a reconcile is an outcome: counted, logged, retried

@@ -68,7 +68,7 @@ def test_controller_status_shows_running_reconciles_and_their_duration(
     manager = Manager(cluster.client, name="m", namespaces=[namespace], http=None)
     controller = manager.controller("maps", CONFIG_MAP, reconcile)
     assert manager.controllers() == [controller]
-    assert (controller.kind, controller.reconciler) == (CONFIG_MAP, reconcile)
+    assert controller.kind == CONFIG_MAP
     run(manager)
     eventually(lambda: controller.status().runs)
     assert controller.status().seconds >= 0.01
