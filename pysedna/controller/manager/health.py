@@ -12,7 +12,8 @@ import logging
 import socket
 import threading
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections import ChainMap
+from collections.abc import Callable, Container, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from email.message import Message
@@ -101,12 +102,12 @@ class HealthServer:
         address: str,
         groups: Mapping[str, Mapping[str, Check]],
         registry: CollectorRegistry,
-        pages: Mapping[str, Page] | None = None,
+        pages: dict[str, Page] | None = None,
     ) -> None:
         self._host, self._port = parse_address(address)
         self._groups = groups
         self._registry = registry
-        self._pages = pages if pages is not None else {}
+        self._pages: Mapping[str, Page] = ChainMap({"/metrics": self._metrics}, {} if pages is None else pages)
         self._server: _Server | None = None
         self._thread: threading.Thread | None = None
 
@@ -121,7 +122,7 @@ class HealthServer:
     def start(self) -> None:
         """Start to listen. Raises AddressUnavailable."""
         try:
-            self._server = _Server(listen(self._host, self._port), self.respond, self._is_page)
+            self._server = _Server(listen(self._host, self._port), self.respond, self._pages)
         except OSError as error:
             raise AddressUnavailable(f"{self._host}:{self._port}", error.strerror or str(error)) from error
         self._thread = threading.Thread(
@@ -140,8 +141,6 @@ class HealthServer:
     def respond(self, target: str, headers: Message) -> Response:
         """Return the response to a GET request for `target`."""
         path = urlsplit(target).path
-        if path == "/metrics":
-            return Response(200, *exposition(self._registry, headers.get("Accept", "")))
         if path in self._pages:
             try:
                 return self._pages[path](headers)
@@ -150,9 +149,8 @@ class HealthServer:
                 return Response(500, b"This page cannot be served now. The log of the process says why.\n")
         return answer(target, self._groups) or Response(404, b"404 page not found\n")
 
-    def _is_page(self, target: str) -> bool:
-        path = urlsplit(target).path
-        return path == "/metrics" or path in self._pages
+    def _metrics(self, headers: Message) -> Response:
+        return Response(200, *exposition(self._registry, headers.get("Accept", "")))
 
 
 class _Server(ThreadingTCPServer):
@@ -162,19 +160,19 @@ class _Server(ThreadingTCPServer):
     block_on_close = False  # a check that hangs must not delay the shutdown
 
     def __init__(
-        self, listener: socket.socket, respond: Callable[[str, Message], Response], is_page: Callable[[str], bool]
+        self, listener: socket.socket, respond: Callable[[str, Message], Response], pages: Container[str]
     ) -> None:
         super().__init__(listener.getsockname(), _Handler, bind_and_activate=False)
         self.socket.close()
         self.socket = listener
-        self._respond, self._is_page = respond, is_page
+        self._respond, self._pages = respond, pages
         self._lock = threading.Lock()
         self._connections: Connections[socket.socket] = Connections(_LIMITS)
         self._rendering = threading.Semaphore(2)  # pages and metrics are expensive, and must not crowd out probes
 
     def respond(self, client: socket.socket, target: str, headers: Message) -> Response:
         """Return the response. Raises ConnectionError if the client is evicted while it waits for its turn."""
-        is_page = self._is_page(target)
+        is_page = urlsplit(target).path in self._pages
         while is_page and not self._rendering.acquire(timeout=0.1):
             with self._lock:
                 if self._connections.phase(client) is None:
