@@ -13,7 +13,7 @@ from pysedna.controller.children.order import CRD, defined_kind
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.propagation import Policy
 from pysedna.controller.children.result import Outcome
-from pysedna.controller.children.retention import Retention, Stored, Unwritten
+from pysedna.controller.children.retention import Retention, Stored
 from pysedna.controller.children.writer import ChildWriter, Engine
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.reconcile.attempt import Attempt
@@ -63,9 +63,7 @@ class Pruner:
             self.left = []
             return
         obsolete, left = retention.prunable(owner, surplus, [child for child in stored if child.id in desired])
-        unwritten = [
-            Unwritten(each.id, each.stored, each.error) for each in desired.values() if each.error or each.waiting
-        ]
+        unwritten = [outcome for outcome in desired.values() if outcome.error or outcome.waiting]
         to_delete = retention.deletable_now(obsolete, unwritten, only_obstacles=only_obstacles)
         self.left = sorted(child.id for child in left)
         self._update_references(left)

@@ -13,6 +13,7 @@ from pysedna.controller.children import marks
 from pysedna.controller.children.desired import Desired, addresses, references
 from pysedna.controller.children.marks import ChildId, Owner, Relation
 from pysedna.controller.children.order import CRD, Wave, defined_kind, is_custom_group, wave_of, waves
+from pysedna.controller.children.result import Outcome
 from pysedna.controller.reconcile.watches import Owns
 
 KEEP, _HELM_POLICY = KEEP_ANNOTATIONS = ("pysedna.io/keep", "helm.sh/resource-policy")
@@ -42,14 +43,6 @@ class Stored(NamedTuple):
     @property
     def retention(self) -> Retention:
         return retention(self.id, self.owns, self.obj.annotations)
-
-
-class Unwritten(NamedTuple):
-    """A desired child that is not as it should be, because of `error` or because it depends on one that has one."""
-
-    id: ChildId
-    stored: Object | None
-    error: Exception | None
 
 
 def retention(child: ChildId, owns: Owns, annotations: Mapping[str, str]) -> Retention:
@@ -120,12 +113,14 @@ def prunable(owner: Owner, surplus: Iterable[Stored], others: Iterable[Stored]) 
     return [child for child in delete if not _is_namespace(child.id, occupied)], left
 
 
-def deletable_now(obsolete: Iterable[Stored], unwritten: Sequence[Unwritten], *, only_obstacles: bool) -> list[Stored]:
+def deletable_now(obsolete: Iterable[Stored], unwritten: Sequence[Outcome], *, only_obstacles: bool) -> list[Stored]:
     """Return the obsolete children that can be deleted although some desired ones could not be written.
 
     An obsolete child stays while its replacement is missing, or while a child that could not be updated still uses it.
     But if a desired child of the same kind was rejected because something is taken, such as a node port or a quota, the
     old one may be holding it. Then waiting would never end, so it is deleted.
+
+    :param unwritten: the desired children that have an error, or depend on one that has
     """
     blocked = {each.id[:2] for each in unwritten if _is_taken(each.error)}
     missing = [each.id for each in unwritten if each.stored is None]

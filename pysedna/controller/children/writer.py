@@ -106,8 +106,9 @@ class ChildWriter:
         """
         resource, first = self.resource(desired.kind), True
         # Add the finalizer first. If the owner were deleted between the two writes, the child would be left behind.
-        if plan.needs_finalizer(self.owner, desired):
-            self.add_finalizer()
+        finalizer = self._engine.finalizer  # keeps the owner until the reconciler has cleaned up
+        if plan.needs_finalizer(self.owner, desired) and finalizer not in self.owner.obj.finalizers:
+            self.change_owner(lambda owners, owner: add_finalizer(owners, owner, finalizer), quietly=True)
         for _ in range(_WRITES):
             if (write := plan.next_write(self.owner, desired, outcome.stored)) is None:
                 return
@@ -166,12 +167,6 @@ class ChildWriter:
         """Poll for a terminating child if the cache does not select it, because we get no event when it is gone."""
         if not self._engine.kinds[child.api_version, child.kind].cache.selects(child):
             self.delays.append(_UNWATCHED_SECONDS)
-
-    def add_finalizer(self) -> None:
-        """Keep the owner until the reconciler has cleaned up."""
-        finalizer = self._engine.finalizer
-        if finalizer not in self.owner.obj.finalizers:
-            self.change_owner(lambda resource, owner: add_finalizer(resource, owner, finalizer), quietly=True)
 
     def change_owner(self, write: Callable[[Resource, Object], Object], *, quietly: bool = False) -> None:
         """Call `write` with the owner, and again with a newer state after a conflict. It returns what it has stored.

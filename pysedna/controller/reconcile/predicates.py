@@ -136,21 +136,14 @@ def owners(
     :param controller_only: ignore owners that are not the object's controller
     """
     expect(is_kind(kind), "kind", KIND, kind)
-    group, wanted = kind_of(kind).group, kind_of(kind).kind
+    wanted = kind_of(kind).group, kind_of(kind).kind
 
     def map_to_owners(obj: Object) -> list[ObjectKey]:
         namespace = "" if cluster_scoped else obj.namespace
         return [
             ObjectKey(namespace, reference.name)
             for reference in obj.owner_references
-            if reference.kind == wanted
-            and api_group(reference.api_version) == group
-            and (reference.controller or not controller_only)
+            if (reference.group, reference.kind) == wanted and (reference.controller or not controller_only)
         ]
 
     return map_to_owners
-
-
-def api_group(api_version: str) -> str:
-    """Return the group of an API version: "apps" for "apps/v1", "" for "v1"."""
-    return api_version.rpartition("/")[0]

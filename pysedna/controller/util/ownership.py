@@ -16,7 +16,6 @@ from pysedna.controller.arguments import expect
 from pysedna.controller.errors import OwnershipConflict
 from pysedna.controller.reconcile.caches import CacheMiss, get_live
 from pysedna.controller.reconcile.guarded_backend import GuardedBackend
-from pysedna.controller.reconcile.predicates import api_group
 
 T = TypeVar("T")
 
@@ -88,7 +87,7 @@ def _references(obj: Mapping[str, Any]) -> list[Mapping[str, Any]]:
 
 
 def _is_same_owner(a: Mapping[str, Any], b: Mapping[str, Any]) -> bool:
-    same_group = api_group(a.get("apiVersion", "")) == api_group(b.get("apiVersion", ""))
+    same_group = a.get("apiVersion", "").rpartition("/")[0] == b.get("apiVersion", "").rpartition("/")[0]
     return same_group and a.get("kind") == b.get("kind") and a.get("name") == b.get("name")
 
 

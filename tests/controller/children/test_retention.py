@@ -11,7 +11,8 @@ from pysedna.controller import Owns
 from pysedna.controller.children import retention
 from pysedna.controller.children.desired import desired
 from pysedna.controller.children.marks import CONTROLLER, ChildId, Owner
-from pysedna.controller.children.retention import KEEP, Retention, Stored, Unwritten
+from pysedna.controller.children.result import Outcome
+from pysedna.controller.children.retention import KEEP, Retention, Stored
 from tests.controller.builders import make_object
 
 OWNER = Owner(make_object("app", kind="App"), "shop")
@@ -108,6 +109,6 @@ def test_the_finalizer_deletes_what_the_garbage_collector_cannot(
     ],
 )
 def test_a_child_stays_while_one_that_was_refused_needs_it(other: Stored, stored: Object | None, needed: bool) -> None:
-    assert retention.deletable_now([NEAR], [Unwritten(other.id, stored, None)], only_obstacles=False) == (
+    assert retention.deletable_now([NEAR], [Outcome(other.id, other.owns, stored)], only_obstacles=False) == (
         [] if needed else [NEAR]
     )
