@@ -146,18 +146,18 @@ class EventBroadcaster:
                 self._handle(event)
             except Exception:  # noqa: BLE001 - one bad event must not end all later ones
                 _log.exception("could not record an event")
-                self._count("failed")
+                self._results.labels("failed").inc()
 
     def _handle(self, event: EventRecord) -> None:
         stamp = rfc3339(time.time())
         write = self._correlator.correlate(event, now=time.monotonic(), stamp=stamp, suffix=f"{time.time_ns():x}")
         if write is None:
-            self._count("held_back")
+            self._results.labels("held_back").inc()
             return
         _log_event(event, repeated=write.patch is not None)
         for attempt in range(TRIES):
             try:
-                self._count(self._write(write))
+                self._results.labels(self._write(write)).inc()
                 return
             except InformersError as error:
                 if not getattr(error, "retriable", False) or self._give_up(attempt):
@@ -186,22 +186,19 @@ class EventBroadcaster:
         return attempt + 1 >= TRIES or self._stopping.wait(RETRY_SECONDS * share)
 
     def _report(self, write: Write, error: InformersError) -> None:
-        self._count("failed")
+        self._results.labels("failed").inc()
         # A namespace that is being deleted accepts no new events; this is expected.
         ending = isinstance(error, ForbiddenError) and error.has_cause("NamespaceTerminating")
         level = logging.DEBUG if ending else logging.WARNING
         _log.log(level, "could not write event %s/%s: %s", write.namespace, write.name, error)
 
     def _drop(self, event: EventRecord, why: str) -> None:
-        self._count("dropped")
+        self._results.labels("dropped").inc()
         # One warning is enough: thousands of new objects can fill the queue for minutes.
         level = logging.DEBUG if self._dropping else logging.WARNING
         self._dropping = True
         name = dict(event.involved).get("name")
         _log.log(level, "dropped an event, %s: %s %s %s", why, name, event.reason, event.message)
-
-    def _count(self, result: str) -> None:
-        self._results.labels(result).inc()
 
 
 def _log_event(event: EventRecord, *, repeated: bool) -> None:

@@ -14,10 +14,10 @@ from informers import SharedInformer
 from informers.cache.wait_for_sync import LOG_INTERVAL, by_reason
 from pysedna.controller.errors import ControllerError
 from pysedna.controller.manager.runnables import Runnable, runnable_name
+from pysedna.controller.reconcile.controller import poll_until
 from workqueue import Clock
 
 _log = logging.getLogger(__name__)
-_POLL = 0.02
 _OVERDUE = 5.0  # seconds until the first warning
 
 Informers = Callable[[], Iterable[SharedInformer]]
@@ -72,10 +72,8 @@ class WhenCurrent:
 
     def run(self, stop: threading.Event) -> None:
         """See `Runnable.run`."""
-        while not all(informer.is_current() for informer in self._informers()):
-            if stop.wait(_POLL):
-                return
-        self._runnable.run(stop)
+        if poll_until(lambda: all(informer.is_current() for informer in self._informers()), stop):
+            self._runnable.run(stop)
 
 
 def _describe(informers: Iterable[SharedInformer]) -> str:

@@ -223,7 +223,7 @@ class Controller:
         registrations: list[Registration] = []
         workers: list[threading.Thread] = []
         try:
-            if not _poll_until(self.is_ready, stop):
+            if not poll_until(self.is_ready, stop):
                 return
             tick(self)
             initial = []
@@ -231,7 +231,7 @@ class Controller:
                 registrations.append(self._register(watch, informer))
                 if informer.has_synced():
                     initial.append(registrations[-1])
-            if not _poll_until(lambda: all(registration.has_synced() for registration in initial), stop):
+            if not poll_until(lambda: all(registration.has_synced() for registration in initial), stop):
                 return
             workers = [self._worker(number, stop) for number in range(self._workers)]
             while not stop.wait(0.25):
@@ -497,7 +497,7 @@ def stepping(
         yield partial(controller._process, stop=threading.Event())
 
 
-def _poll_until(condition: Callable[[], bool], stop: threading.Event) -> bool:
+def poll_until(condition: Callable[[], bool], stop: threading.Event) -> bool:
     """Wait until `condition` holds, checking less and less often. Return False if `stop` is set first."""
     seconds = 0.005
     while not condition():
