@@ -30,13 +30,7 @@ class ControllerError(Exception):
 
     def __reduce__(self) -> tuple[Any, ...]:
         # Bypass the constructors, whose arguments differ from `args`. An error that cannot be unpickled hangs a Pool.
-        return (_restore, (type(self), self.args), self.__dict__)
-
-
-def _restore(cls: type[ControllerError], args: tuple[Any, ...]) -> ControllerError:
-    error = cls.__new__(cls)
-    error.args = args
-    return error
+        return (type(self).__new__, (type(self),), {**self.__dict__, "args": self.args})
 
 
 class TerminalError(ControllerError):

@@ -23,6 +23,7 @@ from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import Cache, get_live
 from pysedna.controller.reconcile.result import Ending, Requeue, Result, decide
 from pysedna.controller.reconcile.runtime import Runtime
+from pysedna.controller.util.changes import content_of
 from workqueue.rate_limiters import exponential_delay
 
 _FIRST_DELAY, _LONGEST_DELAY = 1.0, 300.0
@@ -91,7 +92,6 @@ class ObjectTasks:
         self._lock = threading.Lock()
         self._tasks: dict[ObjectKey, _Task] = {}
         self._is_closed = False
-        self._is_partial = cache.options.metadata_only or cache.options.transform is not None
 
     def run(self, stop: threading.Event) -> None:
         """See `Runnable`."""
@@ -122,7 +122,7 @@ class ObjectTasks:
                     return Result(requeue_after=task.restart_at - now)
                 failures = task.failures
         whole = wanted
-        if wanted is not None and self._is_partial:
+        if wanted is not None and self._cache.options.is_partial:
             whole = get_live(attempt.client.resource(self._cache.kind), key)
         with self._lock:
             self._tasks.pop(key, None)
@@ -134,9 +134,9 @@ class ObjectTasks:
         """Generations alone do not tell: a ConfigMap has none, and a status without a subresource counts as one."""
         if old.uid != new.uid:
             return True
-        if old.generation and (self._is_partial or old.generation == new.generation):
+        if old.generation and (self._cache.options.is_partial or old.generation == new.generation):
             return old.generation != new.generation
-        return _content(old) != _content(new)
+        return content_of(old) != content_of(new)
 
     def _stop(self, task: _Task, now: float) -> Result:
         with self._lock:
@@ -198,7 +198,3 @@ def _run(call: Callable[[], object], task: _Task) -> None:
         task.ended.set_result(error)
     else:
         task.ended.set_result(None)
-
-
-def _content(obj: Object) -> dict[str, Any]:
-    return obj.to_dict() | {"metadata": None, "status": None}

@@ -232,7 +232,7 @@ class ChildSet:
         """Return the last known state of a child. If the cache lags and misses it, the creation gets a conflict."""
         owned = self._engine.kinds[child.kind]
         stored = owned.cached(child.id.key)
-        if stored is not None and owned.is_partial:
+        if stored is not None and owned.owns.is_partial:
             return get_live(self.writer.resource(child.kind), child.id.key)
         return child.read if stored is None else stored
 

@@ -27,11 +27,6 @@ class OwnedKind(NamedTuple):
     owns: Owns
     cache: Cache
 
-    @property
-    def is_partial(self) -> bool:
-        """Whether the cache has only a part of each object."""
-        return self.owns.metadata_only or self.owns.transform is not None
-
     def cached(self, key: ObjectKey) -> Object | None:
         """Return an object of this kind, if the cache has it."""
         informer = self.cache.informer

@@ -70,7 +70,6 @@ class RunnableGroup:
         """Tell all runnables to stop, without waiting for them."""
         with self._lock:
             self.stop.set()
-            self._waiting.clear()
 
     def join(self, timeout: float | None = None) -> list[str]:
         """Wait up to `timeout` seconds for all runnables to return; returns the names of those that have not.

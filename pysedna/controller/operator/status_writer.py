@@ -21,7 +21,7 @@ from pysedna.controller.operator.status import Report
 from pysedna.controller.reconcile.caches import get_live
 from pysedna.controller.reconcile.own_versions import OwnVersions
 from pysedna.controller.reconcile.shard import Shard
-from pysedna.controller.util.changes import merge_patch, rebase, with_changes
+from pysedna.controller.util.changes import content_of, merge_patch, rebase, with_changes
 
 _log = logging.getLogger(__name__)
 # After this many conflicts we patch without a resourceVersion, so that a busy object still gets its status.
@@ -208,7 +208,7 @@ def _desired(
     # force writes that outdate the conditions of other writers, so leave it out.
     fields -= {status.CONDITION_GENERATION}
     # The spec has changed during the reconcile. Report the generation that the function has seen.
-    if _content(draft.current) != _content(draft.obj):
+    if content_of(draft.current) != content_of(draft.obj):
         return dated(fields=fields, generation=draft.obj.generation)
     # If we have to write, that write creates the next generation, so report that one.
     desired = dated(fields=fields, generation=draft.current.generation)
@@ -230,7 +230,3 @@ def _has_generation(conditions: object) -> bool:
     return isinstance(conditions, Collection) and any(
         isinstance(c, Mapping) and status.GENERATION in c for c in conditions
     )
-
-
-def _content(obj: Object) -> Json:
-    return obj.to_dict() | {"status": None, "metadata": None}

@@ -12,7 +12,7 @@ from types import FrameType
 from typing import Any, Generic, ParamSpec, TypeVar, overload
 
 from informers import Client, ObjectKey, Resource, Timeout
-from informers.objects.models import Kind, ModelT, as_kind
+from informers.objects.models import Kind, ModelT
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -49,9 +49,7 @@ class AsyncClient:
             `informers.kind_of`), whose instances are then returned instead of `Object`s
         :param kind: such as "Deployment"; omit it after a pair or a class
         """
-        if isinstance(api_version, type) and kind is None:
-            return AsyncResource(self._client.resource(api_version))
-        return AsyncResource(self._client.resource(as_kind(api_version, kind)))
+        return AsyncResource(self._client.resource(api_version, kind))  # type: ignore[arg-type]  # the same overloads
 
 
 class AsyncResource(Generic[ModelT]):

@@ -49,6 +49,11 @@ class CacheOptions:
         expect(isinstance(self.fields, FieldSelector | str | None), "fields", 'a selector such as "a=b"', self.fields)
         expect(self.transform is None or callable(self.transform), "transform", "a function", self.transform)
 
+    @property
+    def is_partial(self) -> bool:
+        """Whether the cache has only a part of each object."""
+        return self.metadata_only or self.transform is not None
+
     def keywords(self) -> dict[str, Any]:
         """Return these options as keyword arguments for `Watch` or `Owns`."""
         return {name: getattr(self, name) for name in CacheOptions.__dataclass_fields__}

@@ -4,10 +4,16 @@ from __future__ import annotations
 
 from typing import Any
 
+from informers import Object
 from informers.objects.unknown_fields import match_items
 from informers.objects.views import Json
 
 _KEYS = ("type", "name", "id")  # the usual keys of lists in a status
+
+
+def content_of(obj: Object) -> Json:
+    """Return an object with its metadata and status blanked out, for comparisons."""
+    return obj.to_dict() | {"metadata": None, "status": None}
 
 
 def with_changes(stored: Any, before: Any, after: Any) -> Any:
