@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from informers import Event, FieldSelector, LabelSelector, Object, ObjectKey
+from informers import Event, LabelSelector, Object, ObjectKey
 from informers.objects.models import Kind, kind_of
 from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
 
@@ -67,17 +67,6 @@ def label_selector(selector: str | Mapping[str, Any] | LabelSelector) -> Predica
     """
     parsed = parse_label_selector(selector)
     return lambda event: parsed.matches(event.object.labels)
-
-
-def field_selector(selector: str | FieldSelector) -> Predicate:
-    """Pass events of objects whose fields match; for an update, the new state counts.
-
-    :param selector: such as "spec.nodeName=node-1"; also fields by which the API server cannot select
-    :raises ValueError: it is invalid
-    """
-    parsed = FieldSelector.parse(selector) if isinstance(selector, str) else selector
-    expect(isinstance(parsed, FieldSelector), "selector", "a string or a FieldSelector", selector)
-    return lambda event: parsed.matches(event.object)
 
 
 def owned_by(kind: Kind) -> Predicate:

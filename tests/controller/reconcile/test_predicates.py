@@ -11,7 +11,6 @@ from pysedna.controller import (
     all_of,
     any_of,
     field_changed,
-    field_selector,
     generation_changed,
     label_selector,
     negate,
@@ -87,16 +86,6 @@ def test_a_selector_that_cannot_be_read_is_refused_at_once() -> None:
 def test_a_field_may_be_watched(before: Any, after: Any, passes: bool) -> None:
     assert field_changed("spec.size")(make_event(make_object(**before), make_object(**after))) is passes
     assert field_changed("spec.size")(make_event(make_object(**before), None))
-
-
-def test_a_field_selector_tests_the_current_state_of_the_object() -> None:
-    predicate = field_selector("spec.nodeName=n1")
-    here, there = make_object(spec={"nodeName": "n1"}), make_object(spec={"nodeName": "n2"})
-    assert [predicate(make_event(*pair)) for pair in ((there, here), (here, there), (here, None))] == [
-        True,
-        False,
-        True,
-    ]
 
 
 def test_owned_by_passes_current_and_former_children_of_the_kind() -> None:
