@@ -42,8 +42,7 @@ class RunnableGroup:
         self.stop = threading.Event()
         self._on_failure = on_failure
         self._lock = threading.Lock()
-        self._started = False
-        self._waiting: list[Runnable] = []
+        self._waiting: list[Runnable] | None = []  # None once the group has started
         self._threads: dict[threading.Thread, str] = {}
 
     def add(self, runnable: Runnable) -> None:
@@ -51,7 +50,7 @@ class RunnableGroup:
         with self._lock:
             if self.stop.is_set():
                 raise ManagerStopped(f"cannot add {runnable_name(runnable)}: {self.name} is stopping")
-            if self._started:
+            if self._waiting is None:
                 self._launch(runnable)
             else:
                 self._waiting.append(runnable)
@@ -61,8 +60,7 @@ class RunnableGroup:
         with self._lock:
             if self.stop.is_set():
                 return
-            self._started = True
-            waiting, self._waiting = self._waiting, []
+            waiting, self._waiting = self._waiting or [], None
             for runnable in waiting:
                 self._launch(runnable)
 

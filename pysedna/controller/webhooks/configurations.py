@@ -8,6 +8,7 @@ from typing import Any
 from informers.kinds import GroupVersionKind
 from informers.objects.models import kind_of
 from informers.objects.views import Json
+from pysedna.controller.children.order import is_custom_group
 from pysedna.controller.webhooks.webhook import Webhook
 
 API_VERSION = "admissionregistration.k8s.io/v1"
@@ -71,7 +72,7 @@ def _entry(webhook: Webhook, client_config: Mapping[str, Any], resource: str, na
     }
     if namespaces:
         entry["namespaceSelector"] = _namespace_selector("In", namespaces)
-    elif "service" in client_config and _is_built_in(kind.group):
+    elif "service" in client_config and not is_custom_group(kind.group):
         entry["namespaceSelector"] = _namespace_selector(
             "NotIn", [*{client_config["service"]["namespace"], "kube-system"}]
         )
@@ -80,7 +81,3 @@ def _entry(webhook: Webhook, client_config: Mapping[str, Any], resource: str, na
 
 def _namespace_selector(operator: str, names: Sequence[str]) -> Json:
     return {"matchExpressions": [{"key": _NAMESPACE_NAME, "operator": operator, "values": sorted(names)}]}
-
-
-def _is_built_in(group: str) -> bool:
-    return "." not in group or group.endswith(".k8s.io")
