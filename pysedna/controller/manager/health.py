@@ -22,10 +22,8 @@ from socketserver import ThreadingTCPServer
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
-from prometheus_client.exposition import choose_encoder
-
 from pysedna.controller.errors import AddressUnavailable
-from pysedna.controller.reconcile.metrics import CollectorRegistry
+from pysedna.controller.reconcile.metrics import CollectorRegistry, exposition
 from pysedna.serving.addresses import listen, parse_address
 from pysedna.serving.connections import MAX_HEADER_BYTES, Connections, Limits, Phase
 from workqueue.fork import after_fork, disown_socket
@@ -152,8 +150,7 @@ class HealthServer:
         return answer(target, self._groups) or Response(404, b"404 page not found\n")
 
     def _metrics(self, headers: Message) -> Response:
-        encode, content_type = choose_encoder(headers.get("Accept", ""))
-        return Response(200, encode(self._registry), content_type)
+        return Response(200, *exposition(self._registry, headers.get("Accept", "")))
 
 
 class _Server(ThreadingTCPServer):

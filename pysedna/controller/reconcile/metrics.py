@@ -10,10 +10,11 @@ import logging
 from collections.abc import Callable, Iterator
 
 from prometheus_client import REGISTRY, CollectorRegistry, Counter, Gauge, Histogram, Metric
+from prometheus_client.exposition import choose_encoder
 
 from pysedna.controller.reconcile.result import Decision, Ending
 
-__all__ = ["CollectorRegistry", "ControllerMetrics", "ProcessRegistry"]
+__all__ = ["CollectorRegistry", "ControllerMetrics", "ProcessRegistry", "exposition"]
 
 _SECONDS = (
     *(0.005, 0.01, 0.025, 0.05, 0.1, 0.15, 0.2, 0.25, 0.3, 0.35, 0.4, 0.45, 0.5, 0.6, 0.7, 0.8, 0.9, 1.0),
@@ -113,3 +114,9 @@ class ProcessRegistry(CollectorRegistry):
 def _names(family: Metric) -> set[str]:
     header = f"{family.name}_total" if family.type == "counter" else family.name  # written even without samples
     return {family.name, header, *(sample.name for sample in family.samples)}
+
+
+def exposition(registry: CollectorRegistry, accept: str) -> tuple[bytes, str]:
+    """Return the metrics as text, and its content type, in the format that the `Accept` header prefers."""
+    encode, content_type = choose_encoder(accept)
+    return encode(registry), content_type

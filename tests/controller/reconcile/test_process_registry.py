@@ -1,7 +1,7 @@
 """Which metrics of the default registry a manager exports."""
 
 import pytest
-from prometheus_client import CollectorRegistry, Counter, Gauge, generate_latest
+from prometheus_client import CollectorRegistry, Counter, Gauge
 
 from pysedna.controller import Manager
 from pysedna.controller.reconcile import metrics
@@ -17,7 +17,7 @@ def test_a_name_that_is_taken_is_exported_once_and_reported_once(
     Gauge("requests_total", "of the user", registry=default)
     Gauge("backups", "of the user", registry=default)
     for _ in range(2):
-        lines = generate_latest(registry).decode().splitlines()
+        lines = metrics.exposition(registry, "")[0].decode().splitlines()
         helps = [line for line in lines if line.startswith("# HELP")]
         assert helps == ["# HELP requests_total of the manager", "# HELP backups of the user"]
     [warning] = caplog.messages

@@ -10,11 +10,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from prometheus_client import generate_latest
 
 from informers import ObjectKey, yaml
 from informers.errors import KindNotFoundError, ServiceUnavailableError
 from pysedna.controller import Controller, Manager
+from pysedna.controller.reconcile.metrics import exposition
 from pysedna.sedna.edge import Key, disconnections, layer
 from pysedna.sedna.edge.identity import AnyClient, Identity
 from pysedna.sedna.edge.layer import LEADER_LABEL, EdgeLayer, point_service
@@ -233,7 +233,7 @@ def test_metrics_show_which_nodes_are_behind(start_site: Callable[..., Site]) ->
     key = site.create("FederatedLearningJob", "job")
     found = edge_object(site.client.stored(API, "FederatedLearningJob")[0])
     site.layer.claims.claim(key, {"edge-9": [found]})
-    text = generate_latest(site.manager.registry)
+    text, _ = exposition(site.manager.registry, "")
     assert b'pysedna_edge_connected{node="edge-9"} 0.0' in text
     assert b'pysedna_edge_outstanding_objects{node="edge-9"} 1.0' in text
 
