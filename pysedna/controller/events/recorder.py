@@ -17,8 +17,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, get_args
 
-from prometheus_client import CollectorRegistry, Counter
-
 from informers import ObjectKey
 from informers.errors import AlreadyExistsError, ForbiddenError, InformersError, NotFoundError
 from informers.objects.models import to_json
@@ -33,6 +31,7 @@ from pysedna.controller.events.event_correlator import (
     Write,
     involved_object,
 )
+from pysedna.controller.events.metrics import CollectorRegistry, events_by_result
 from workqueue.fork import after_fork
 
 if TYPE_CHECKING:
@@ -84,8 +83,7 @@ class EventBroadcaster:
         self, client: Client, *, host: str = "", registry: CollectorRegistry | None = None, size: int = QUEUE_SIZE
     ) -> None:
         self._events = client.resource("v1", "Event")
-        description = "Total number of events by result; held_back: rate limited, dropped: the queue was full"
-        self._results = Counter("pysedna_events", description, ["result"], registry=registry)
+        self._results = events_by_result(registry)
         self._queue: queue.Queue[EventRecord | None] = queue.Queue()
         self._slots = {type: threading.Semaphore(size) for type in TYPES}  # Normal events cannot crowd out warnings
         self._correlator = Correlator(host=host)
