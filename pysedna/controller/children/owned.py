@@ -101,12 +101,8 @@ class OwnedKinds:
             is_reconciled = (reference.group, reference.kind) == (self._owners.kind.group, self._owners.kind.kind)
             if is_reconciled and not any(key.name == reference.name for key in keys):
                 # A reference does not tell whether the owner has a namespace.
-                keys += filter(self._is_cached, {ObjectKey(space, reference.name) for space in (child.namespace, "")})
+                keys += filter(self._owners.has, {ObjectKey(space, reference.name) for space in (child.namespace, "")})
         return keys
-
-    def _is_cached(self, owner: ObjectKey) -> bool:
-        informer = self._owners.informer
-        return informer.has_synced(owner.namespace or None) and owner in informer.lister
 
     def _cached(self, cache: Cache, owner: Owner) -> Iterator[Object]:
         for value in (owner.obj.uid, str(owner.obj.key)):
