@@ -33,6 +33,12 @@ def is_collection(value: object, of: Callable[[object], bool]) -> bool:
     return isinstance(value, Collection) and all(of(item) for item in value)
 
 
+def expect_names(value: object, argument: str) -> None:
+    """Raise TypeError unless `value` is a collection of names. A single string would pass for its letters."""
+    valid = not isinstance(value, str) and is_collection(value, lambda name: isinstance(name, str) and name != "")
+    expect(valid, argument, "a list of names", value)
+
+
 def takes_two_arguments(function: Callable[..., object]) -> bool:
     """Return True if `function` can be called with two positional arguments."""
     try:

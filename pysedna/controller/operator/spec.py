@@ -11,7 +11,7 @@ from typing import Any
 
 from informers import ObjectKey
 from informers.objects.models import Kind, kind_of
-from pysedna.controller.arguments import expect, is_collection
+from pysedna.controller.arguments import expect, expect_names
 from pysedna.controller.children.jobs import JOB
 from pysedna.controller.children.marks import Adopt, finalizer_of
 from pysedna.controller.children.order import CRD
@@ -55,9 +55,7 @@ class ReconcilerSpec:
             )
         expect(self.adopt in (True, False, "controlled"), "adopt", 'True, False or "controlled"', self.adopt)
         expect(self.forget is None or callable(self.forget), "forget", "a function", self.forget)
-        names = self.former_finalizers
-        valid = not isinstance(names, str) and is_collection(names, lambda name: isinstance(name, str))
-        expect(valid, "former_finalizers", "a list of names", names)
+        expect_names(self.former_finalizers, "former_finalizers")
 
     @cached_property
     def reports_status(self) -> bool:

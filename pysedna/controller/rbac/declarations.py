@@ -13,7 +13,7 @@ from typing import Any
 
 from informers import FieldSelector, ObjectKey
 from informers.objects.models import Kind
-from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
+from pysedna.controller.arguments import KIND, expect, expect_names, is_kind
 from pysedna.controller.rbac.permission import VERBS, Permission
 from pysedna.controller.rbac.resources import Resources
 from pysedna.controller.rbac.roles import RolePermit, role_permit
@@ -39,8 +39,7 @@ class Permit:
     def __post_init__(self) -> None:
         expect(is_kind(self.kind), "kind", KIND, self.kind)
         expect(isinstance(self.subresource, str), "subresource", 'a name such as "status"', self.subresource)
-        valid = not isinstance(self.names, str) and is_collection(self.names, _is_name)
-        expect(valid, "names", "a list of names", self.names)
+        expect_names(self.names, "names")
         if not self.verbs or any(verb not in VERBS for verb in self.verbs):
             raise ValueError(f"verbs: expected one or more of {', '.join(VERBS)}; got {self.verbs!r}")
 
@@ -54,10 +53,6 @@ class Permit:
         scopes = [namespaces] if isinstance(namespaces, str) else namespaces
         for verb, name, namespace in product(self.verbs, self.names or [""], scopes):
             yield Permission(group, resource, verb, name, namespace)
-
-
-def _is_name(value: object) -> bool:
-    return isinstance(value, str) and value != ""
 
 
 def declared_permit(
