@@ -27,6 +27,7 @@ from informers.cache.reflector_core import (
 )
 from informers.cache.sink import EVENT_TYPES, Sink, runs
 from informers.cache.status import ReflectorCounters, ReflectorStatus
+from informers.errors import ExpiredError
 from informers.key import ObjectKey
 from informers.list_watch import ListWatch, Versions, WatchEvent, WatchListSupport, WatchStream
 from informers.objects.object import Object
@@ -137,7 +138,8 @@ class Reflector:
     def step(self) -> None:
         """Pass on what the source has now, on the calling thread. For simulations, instead of `start`.
 
-        The source's watches must never end, and return an empty batch instead of blocking.
+        The source's watches must return an empty batch instead of blocking. They may only end with `ExpiredError`,
+        which is followed by a list without a pause.
         """
         while self._stream is None:
             match self._core.next(self._clock.now()):
@@ -147,7 +149,13 @@ class Reflector:
                     self._list(page)
                 case RequestWatch() as watch:
                     self._open(watch)
-        self._read(self._stream)
+        try:
+            self._read(self._stream)
+        except ExpiredError as error:
+            self._release(self._stream)
+            self._core.on_error(self._clock.now(), error)
+            self._core.on_catch_up()
+            self.step()
 
     def catch_up(self) -> None:
         """Drop the watch or request in progress, which may be silent, and bring the sink up to date. Does not block.

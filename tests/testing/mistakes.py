@@ -1,4 +1,4 @@
-"""Twenty mistakes in controllers, each beside its correction. ConfigMaps stand in for workloads and volumes."""
+"""Mistakes in controllers, each beside its correction. ConfigMaps stand in for workloads and volumes."""
 
 from __future__ import annotations
 
@@ -37,6 +37,10 @@ def resize_to_two(client: Client) -> None:
 
 def resize_to_one(client: Client) -> None:
     client.resource(APP).patch(KEY, {"spec": {"size": 1}})
+
+
+def resize_to_three(client: Client) -> None:
+    client.resource(APP).patch(KEY, {"spec": {"size": 3}})
 
 
 def delete_app(client: Client) -> None:
@@ -94,6 +98,7 @@ class Operator:
     """A controller of Apps, and its scenario. A restart clears `memory`; `buckets` are outside the cluster."""
 
     steps: Sequence[Step] = (create_app, resize_to_two, resize_to_one, delete_app)
+    only_fault = ""
 
     def __init__(self, *, buggy: bool) -> None:
         self.buggy = buggy
@@ -223,6 +228,67 @@ class CounterInStatus(Operator):
         app.report(checked=next(self.memory.setdefault("ticks", itertools.count())) if self.buggy else app.size)
 
 
+# Mistakes that only one fault finds
+
+
+class StatusEventsIgnored(Operator):
+    only_fault = "late-write"
+
+    def options(self) -> dict[str, Any]:
+        return {"predicates": [generation_changed]} if self.buggy else {}
+
+    def sync(self, app: App) -> None:
+        try:
+            super().sync(app)
+        except InformersError:
+            app.report(healthy=False)
+            raise
+        app.report(healthy=True)
+
+
+class SpecsCompared(Operator):
+    only_fault = "relist"
+    steps = (create_app, resize_to_two, resize_to_three)
+
+    def options(self) -> dict[str, Any]:
+        def spec_changed(event: Event) -> bool:
+            return event.old is None or event.new is None or event.old["spec"] != event.new["spec"]
+
+        return {"predicates": [spec_changed if self.buggy else generation_changed]}
+
+    def sync(self, app: App) -> None:
+        stored = app.obj.to_dict()
+        status = stored.get("status", {}) | {"observedGeneration": app.obj.generation}
+        app.resource(APP).replace(stored | {"status": status}, subresource="status")
+
+
+class OrphansDeleted(Operator):
+    only_fault = "orphan"
+
+    def sync(self, app: App) -> None:
+        app.hold()
+        super().sync(app)
+
+    def finalize(self, app: App) -> None:
+        for child in app.children().values() if self.buggy else ():  # the garbage collector does this correctly
+            app.delete(child.name, child.uid)
+        app.release()
+
+
+class CleanupNeedsAChild(Bucket):
+    only_fault = "foreground"
+
+    def sync(self, app: App) -> None:
+        app.hold()
+        app.put("binding", bucket=KEY.name)
+        self.buckets.add(KEY.name)
+
+    def finalize(self, app: App) -> None:
+        if not self.buggy or "binding" in app.children():
+            self.buckets.discard(KEY.name)
+        app.release()
+
+
 # Mistakes modelled on bug reports
 
 
@@ -233,7 +299,7 @@ class ResizeForgotten(Operator):
         children = app.children()
         resized = "workload" in children and children["workload"].get("data") != {"size": str(app.size)}
         if resized:
-            app.delete("workload")
+            app.delete("workload", children["workload"].uid)
         if resized or "volume" not in children or not self.buggy:
             app.put("volume", size=app.size)
         super().sync(app)
@@ -269,8 +335,9 @@ class VolumeDeletedByName(Operator):
     def finalize(self, app: App) -> None:
         if self.buggy:
             app.delete("volume")
-        elif volume := app.children().get("volume"):
-            app.delete("volume", volume.uid)
+        elif "orphan" not in app.obj.finalizers and (volume := app.children().get("volume")):
+            with suppress(NotFoundError):  # the cache may not show yet that the volume has been orphaned
+                app.resource(CONFIG_MAP).delete(volume.key, resource_version=volume.resource_version)
         app.release()
 
 

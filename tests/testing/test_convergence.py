@@ -160,7 +160,7 @@ def test_the_report_names_the_step_the_write_the_line_and_the_fault(function: Ca
 
 
 def test_a_reconcile_sees_its_acknowledged_writes_and_generated_names_do_not_differ() -> None:
-    assert_converges(generates_name, STEPS, skip=["lost-response", "old-leader:*"], rbac=False)
+    assert_converges(generates_name, STEPS, skip=["lost-response", "late-write", "old-leader:*"], rbac=False)
 
 
 def test_uids_times_and_random_values_cause_no_alarm() -> None:

@@ -26,10 +26,15 @@ def name_of(bug: Bug) -> str:
     return bug.name
 
 
-def check(operator: mistakes.Operator) -> None:
+def check(operator: mistakes.Operator, *skip: str) -> None:
     buckets = operator.buckets
     assert_converges(
-        operator.setup, operator.steps, external=lambda: buckets, reset=buckets.clear, rbac=False, skip=["unreached"]
+        operator.setup,
+        operator.steps,
+        external=lambda: buckets,
+        reset=buckets.clear,
+        rbac=False,
+        skip=["unreached", *skip],
     )
 
 
@@ -59,8 +64,14 @@ def test_the_correction_of_a_real_bug_passes(bug: Bug) -> None:
 
 @pytest.mark.parametrize("operator", OPERATORS)
 def test_a_mistake_is_found_with_handwritten_steps(operator: type[mistakes.Operator]) -> None:
-    with pytest.raises(AssertionError, match=r"^no convergence"):
+    with pytest.raises(AssertionError, match=rf'(?s)^no convergence.*replay="[^"]*{operator.only_fault}'):
         check(operator(buggy=True))
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("operator", [operator for operator in OPERATORS if operator.only_fault])
+def test_a_fault_finds_a_mistake_that_all_others_miss(operator: type[mistakes.Operator]) -> None:
+    check(operator(buggy=True), operator.only_fault)
 
 
 @pytest.mark.soak

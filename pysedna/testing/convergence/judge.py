@@ -31,6 +31,9 @@ def problem_of(run: Run, reference: Run, random: Collection[states.Place] = ()) 
             return None  # the step depends on work that the fault has put off, so this is another scenario
         if step_record.state is None or expected.state is None:
             continue
+        if step_record.is_orphaned:  # the run has checked the children, so what remains is that the owner goes away
+            stuck = _terminating(step_record) - _terminating(expected)
+            return Problem(step, f"the deletion of {min(stuck)} does not end") if stuck else None
         if step_record.is_restored:
             lines = _lost_in_restore(expected, step_record)
         elif has_other_history:
@@ -64,6 +67,11 @@ def stale_pod(step_record: StepRecord, other: StepRecord) -> str | None:
     for pod, source in sorted(step_record.stale - other.stale):
         return f"{pod} has started with an earlier content of {source}. A checksum in its template would restart it"
     return None
+
+
+def _terminating(step_record: StepRecord) -> set[str]:
+    path = ("metadata", "deletionTimestamp")
+    return {name for name, content in step_record.state or () if states.value_at(content, path)}
 
 
 def _lost_in_restore(expected: StepRecord, actual: StepRecord) -> list[str]:

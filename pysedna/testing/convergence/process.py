@@ -7,6 +7,7 @@ import math
 import os
 import sys
 import traceback
+from collections import Counter
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from itertools import chain
@@ -14,7 +15,7 @@ from pathlib import Path
 from types import CodeType
 from typing import Any, cast
 
-from informers import Client, ObjectKey, WatchEvent, WatchStream
+from informers import Client, ExpiredError, ObjectKey, WatchEvent, WatchStream
 from informers.rest.decoder import ObjectDecoder
 from informers.rest.request import Backend, Request
 from pysedna.controller import Controller, Manager
@@ -43,6 +44,8 @@ class Connection:
         self._write = write
         self.lag: dict[str, int] = {}
         """For each kind whose cache lags, the last resource version that its watches deliver."""
+        self.expiries: Counter[str] = Counter()
+        """By kind, how often its watches have expired. They lose the events that they have not delivered."""
         self.fatal: Crash | Violation | None = None
         """What has ended the process. Code that catches it cannot send another request."""
 
@@ -61,8 +64,14 @@ class Connection:
 
     def watch(self, request: Request, decoder: ObjectDecoder, **limits: float | None) -> WatchStream:
         """See `Backend.watch`."""
-        stream = self._server.watch(request, decoder, **limits)
-        return _PolledStream(stream, lambda: self.lag.get(request.info.kind, math.inf))
+        kind, expiries = request.info.kind, self.expiries[request.info.kind]
+
+        def up_to() -> float:
+            if self.expiries[kind] > expiries:
+                raise ExpiredError("too old resource version")
+            return self.lag.get(kind, math.inf)
+
+        return _PolledStream(self._server.watch(request, decoder, **limits), up_to)
 
 
 class _PolledStream(WatchStream):

@@ -23,10 +23,14 @@ FAULTS = {
     "overtake": "write {} overtakes the others of its wave, and the controller crashes",
     "refused": "the server refuses write {}",
     "lost-response": "write {} is applied, but its response is lost and its event is late",
+    "late-write": "write {} times out and is delayed",
     "conflict": "another client changes the object just before write {}",
     "other-writer": "another client adds a condition just before write {}",
     "down": "the controller is down",
     "lag": "the cache of {} lags",
+    "relist": "the watch of {} misses its events",
+    "orphan": "the deletion orphans the children",
+    "foreground": "the deletion is in the foreground",
     "overlap": "the next step comes before move {} of the cluster",
     "recreate": "{} is deleted and created again",
     "delete-child": "a user deletes {}",
@@ -104,6 +108,8 @@ class StepRecord:
     deleted: list[str] = field(default_factory=list)
     """By a controller."""
     is_restored: bool = False
+    is_orphaned: bool = False
+    """Whether the fault "orphan" has happened. Like a restore, it ends the run."""
 
     state: State | None = None
     """None if the controller did not get to rest before the next step. Otherwise the following fields are set too."""

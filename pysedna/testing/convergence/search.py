@@ -17,6 +17,8 @@ from pysedna.testing.convergence.scenario import FAULTS, Fault, Run, Scenario
 from pysedna.testing.convergence.simulation import play
 
 _COMBINED_FAULTS = 4
+_DELETIONS = ("orphan", "foreground")
+_LATE_WRITES = ("late-write", "old-leader")  # they begin like "refused" and "crash", which are played in each context
 _RANDOM_RUNS = 12  # without faults, so that even a choice between two values is seen to vary
 
 
@@ -107,25 +109,47 @@ class Search:
 
     def inject_faults(self, references: Sequence[Reference], *, repeats: bool) -> None:
         """Play each fault by itself. `repeats` includes those that an earlier step with the same writes has had."""
-        plan = [(reference, fault) for rank, reference, fault in self._ranked(references) if repeats or rank < math.inf]
-        for number, (reference, fault) in enumerate(plan):
+        plan = [entry for entry in self._ranked(references) if repeats or entry[0] < math.inf]
+        for number, (rank, reference, fault) in enumerate(plan):
             if self.spent >= self.budget:
                 self.coverage.faults_left_out = len(plan) - number
                 return
-            if failure := self.judge(self.play(reference.run.scenario, [fault]), reference):
-                raise failure
+            run = self._check(reference, [fault])
+            for faults in self._follow_ups(run) if rank == 0 else ():
+                if not any(self.skips(str(each)) for each in faults):
+                    self._check(reference, [fault, *faults])
+
+    def _check(self, reference: Reference, faults: Sequence[Fault]) -> Run:
+        if failure := self.judge(run := self.play(reference.run.scenario, faults), reference):
+            raise failure
+        return run
+
+    def _follow_ups(self, run: Run) -> Iterator[list[Fault]]:
+        """Yield what to combine with the fault of `run`, since the run without faults never gets to that situation."""
+        (first,) = run.faults
+        possible = [each for each in run.possible if each.step == first.step and not each.extended]
+        if first.name in _DELETIONS:
+            yield from ([each] for each in possible if each.name in ("down", "crash"))
+            owner = run.possible[first]
+            lags = [each for each in possible if each.name == "lag" and each.target != owner and _has_effect(each, run)]
+            relist = [Fault("relist", first.step, owner)]
+            yield from [relist, [*relist, *lags]] if lags else [relist]
+        elif first.name == "delete-child":
+            # The repair fails, and the report of that is late. If the retry writes no status, the report is accepted.
+            later = [each for each in possible[possible.index(first) :] if each.name == "late-write"]
+            for write in later[:1]:
+                yield [write, write._replace(target=str(int(write.target) + 1))]
 
     def _ranked(self, references: Sequence[Reference]) -> list[tuple[float, Reference, Fault]]:
         """Each place gets a fault before any gets a second one among other writes. A mere repeat has no finite rank."""
         contexts: defaultdict[object, set[object]] = defaultdict(set)
         ranked = []
         for reference in references:
-            traces = [frozenset(step_record.trace) for step_record in reference.run.step_records]
             for fault in self._faults(reference):
-                place, is_late = reference.run.possible[fault], fault.name == "old-leader"
-                context = tuple(traces[fault.step : fault.step + 1 + (fault.extended or is_late)])
+                place = reference.run.possible[fault]
+                is_dangerous = fault.name == "old-leader" and place.startswith("delete ")
+                context = _context(fault, reference.run, exact=is_dangerous or fault.name not in _LATE_WRITES)
                 known = contexts[fault.name, fault.extended, place]
-                is_dangerous = is_late and place.startswith("delete ")
                 ranked.append((math.inf if context in known else 0 if is_dangerous else len(known), reference, fault))
                 known.add(context)
         return sorted(ranked, key=lambda entry: entry[0])
@@ -163,9 +187,22 @@ class Search:
             raise failure
 
 
+def _context(fault: Fault, run: Run, *, exact: bool) -> object:
+    """Return the writes of the steps that a fault affects. Unless `exact`, only whether it ends in a deletion."""
+    if fault.name == "lag":  # a relist keeps the cache just as stale, so once per kind is enough
+        return None
+    step_records = run.step_records[fault.step : fault.step + 1 + (fault.extended or fault.name == "old-leader")]
+    if exact:
+        return tuple(frozenset(step_record.trace) for step_record in step_records)
+    return any(line.startswith("delete ") for line in step_records[-1].inputs)
+
+
 def _has_effect(fault: Fault, run: Run) -> bool:
-    """A cache cannot lag if nothing of its kind changes."""
-    return fault.name != "lag" or any(obj["kind"] == fault.target for obj in run.step_records[fault.step].versions)
+    step_record = run.step_records[fault.step]
+    if fault.name in _DELETIONS:  # the object stays for a moment, so the same step could not create it again
+        return all(line.startswith("delete ") for line in step_record.inputs)
+    # A cache cannot lag if nothing of its kind changes.
+    return fault.name not in ("lag", "relist") or any(obj["kind"] == fault.target for obj in step_record.versions)
 
 
 def _generalize(reference: Run, second: Run) -> None:

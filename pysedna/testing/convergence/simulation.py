@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import json
 import random
+from bisect import insort
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from datetime import timedelta
 from functools import partial
+from operator import itemgetter
+from unittest import mock
 
 import time_machine
 
@@ -98,6 +101,8 @@ class _Simulation:
         self._controller: Controller | None = None  # the one that is reconciling
         self._heading = ""  # of that reconcile, until there is something to tell about it
         self._late: list[tuple[int, Controller | None, Request]] = []  # with the step after which they arrive
+        self._expiring: list[str] = []  # the lagging kinds that catch up with a list
+        self._orphans: list[Record] = []  # the children whose owner was deleted with the policy Orphan in this step
         self._audited: list[Record] = []  # the objects that have got the condition of another writer
         self._invalid: list[Exception] = []  # the answer to the last write, if the server found it invalid
         self._down = self._may_overlap = self._is_calling = False
@@ -126,7 +131,8 @@ class _Simulation:
     def _may_stop_early(self) -> bool:
         run, step_record = self._run, self._run.step_records[-1]
         is_over = bool(run.faults) and all(fault.step <= self._step for fault in run.faults) and not self._late
-        return step_record.is_restored or (is_over and step_record.state is not None and bool(self._scenario.name))
+        is_final = step_record.is_restored or step_record.is_orphaned
+        return is_final or (is_over and step_record.state is not None and bool(self._scenario.name))
 
     def _trace_line(self, line: str) -> None:
         lines = self._run.step_records[-1].lines
@@ -144,6 +150,10 @@ class _Simulation:
             self._trace_line(f"FAULT: {fault.describe()}")
         return happens
 
+    def _extents(self) -> tuple[bool, ...]:
+        """Return the possible values of `Fault.extended`."""
+        return (False, True) if self._step < len(self._scenario.steps) else (False,)
+
     # Steps
 
     def _play_step(self) -> None:
@@ -152,10 +162,14 @@ class _Simulation:
         step_record = StepRecord(f"Step {self._step} ({f'{step} later' if isinstance(step, timedelta) else name})")
         self._run.step_records.append(step_record)
         self._writes, self._moves, self._place, reactions = 0, 0, "", world.reactions
+        self._orphans = []
         extended = self._disconnect()
         self._clock.advance(self._pause)
         try:
-            with world.as_user(step_record.inputs):
+            with (
+                world.as_user(step_record.inputs),
+                mock.patch.object(world.server, "call", partial(self._call_as_user, world.server.call)),
+            ):
                 if isinstance(step, timedelta):
                     self._clock.advance(step.total_seconds())
                 else:
@@ -180,15 +194,33 @@ class _Simulation:
             for fault in [fault for fault in self._run.possible if fault.extended and fault.step == self._step - 1]:
                 del self._run.possible[fault]
 
+    def _call_as_user(self, call: Callable[..., bytes], request: Request, timeout: float | None) -> bytes:
+        """Serve a request of a step. The deletion of a reconciled object may get another propagation policy."""
+        # The content of a namespace goes away under any policy.
+        for owner in self._primaries() if request.verb == "delete" and request.info.kind != "Namespace" else ():
+            if (owner.obj["kind"], owner.key) != (request.info.kind, request.key):
+                continue
+            options = json.loads(request.body or b"{}")
+            for policy in ("Orphan", "Foreground"):
+                if "propagationPolicy" not in options and self._inject(policy.lower(), place=request.info.kind):
+                    options["propagationPolicy"] = policy
+                    self._run.step_records[-1].is_orphaned = policy == "Orphan"
+            if options.get("propagationPolicy") == "Orphan":
+                self._orphans += self._world.children(owner)
+            request = replace(request, body=json.dumps(options).encode())
+        return call(request, timeout)
+
     def _disconnect(self) -> bool:
         """Inject the faults that hide a step from the controller. Return whether they hide the next one too."""
         kinds = sorted({cache.kind.kind for controller in self._process.controllers for cache in controller.caches})
         lasts = False
-        for extended in (False, True) if self._step < len(self._scenario.steps) else (False,):
+        for extended in self._extents():
             if self._inject("down", extended=extended):
                 self._down, lasts = True, extended
             for kind in kinds:
-                if self._inject("lag", kind, extended=extended):
+                if expires := self._inject("relist", kind, extended=extended):
+                    self._expiring.append(kind)
+                if self._inject("lag", kind, extended=extended) or expires:
                     self._process.connection.lag.setdefault(kind, self._store.version)
                     lasts = extended
         return lasts
@@ -206,14 +238,16 @@ class _Simulation:
             self._disturb_objects()
         while self._late and self._late[0][0] <= self._step:
             _, controller, request = self._late.pop(0)
-            self._trace_line(f"the old leader's write arrives: {_describe(request)}")
+            self._trace_line(f"the late write arrives: {_describe(request)}")
             with suppress(ApiError):
                 self._send(request, controller)
             self._settle()
         step_record, external = self._run.step_records[-1], self._scenario.external
         state = states.snapshot(self._world.objects(), external and external(), self._scenario.ignore)
         self._check_errors()
-        self._check_leftovers(state)
+        self._check_orphans()
+        if not step_record.is_orphaned:
+            self._check_leftovers(state)
         step_record.state, step_record.errors = state, [*self._process.errors.values()]
         if self._step == 1 and self._scenario.tolerated:  # a spec that we made up is bad, even if nothing is raised
             step_record.errors += self._invalid
@@ -325,13 +359,19 @@ class _Simulation:
             self._run_without_overlap()
         self._trace_line("the controller starts afresh")
         self._clock.advance(1.0)
-        self._process, self._down = self._start(), False
+        self._process, self._down, self._expiring = self._start(), False, []
 
     def _settle(self) -> None:
         self._work(self._scenario.quiet)
         while lag := self._process.connection.lag:
-            self._trace_line(f"the cache of {', '.join(lag)} catches up")
-            lag.clear()
+            if self._expiring:  # first, so that the other caches may still lag behind the list
+                kind = self._expiring.pop(0)
+                self._trace_line(f"the watch of {kind} expires, and its cache lists again")
+                self._process.connection.expiries[kind] += 1
+                lag.pop(kind, None)
+            else:
+                self._trace_line(f"the cache of {', '.join(lag)} catches up")
+                lag.clear()
             self._work(self._scenario.quiet)
 
     def _work(self, quiet: float) -> None:
@@ -433,8 +473,12 @@ class _Simulation:
         if self._inject("refused", number):
             raise ServiceUnavailableError("the server is shutting down")
         if self._inject("old-leader", number):  # its further requests would not pass the check of the lease
-            self._late.append((min(self._step + 1, len(self._scenario.steps)), self._controller, request))
+            self._delay(request, min(self._step + 1, len(self._scenario.steps)))
             raise Crash
+        for extended in self._extents():
+            if self._inject("late-write", number, extended=extended):
+                self._delay(request, self._step + extended)
+                raise RequestTimeout("the server did not respond")
         if request.name and b'resourceVersion"' in (request.body or b"") and self._inject("conflict", number):
             self._world.touch((request.info.api_version, kind), ObjectKey(request.namespace, request.name))
         if request.subresource == "status" and self._inject("other-writer", number):
@@ -450,6 +494,9 @@ class _Simulation:
             self._process.connection.lag.setdefault(kind, version)
             raise RequestTimeout("the server did not respond")
         return response
+
+    def _delay(self, request: Request, step: int) -> None:
+        insort(self._late, (step, self._controller, request), key=itemgetter(0))
 
     def _send(self, request: Request, controller: Controller | None) -> bytes:
         self._world.writer = controller, request.body or b"{}"
@@ -492,6 +539,14 @@ class _Simulation:
             if not waits and not isinstance(error, (TemporaryError, TerminalError, *self._scenario.tolerated)):
                 text = f"{name} keeps failing for {key} with {describe_exception(error)}"
                 raise Violation(f"the controller does not come to rest: {text}") from error
+
+    def _check_orphans(self) -> None:
+        for record in self._orphans:
+            record.owned = True  # so it is no leftover, even if it never had an owner reference
+        lost = [each for each in self._orphans if not self._world.has(each)]
+        if lost:
+            lines = [f"- {states.title(record.obj)}" for record in lost]
+            raise Violation("\n".join(["children are gone that the deletion should have orphaned:", *lines]))
 
     def _check_leftovers(self, state: states.State) -> None:
         """Objects without an owner may be shared, so they count only when the last object of a kind is gone."""

@@ -272,15 +272,20 @@ class World:
             else:
                 resource.create(manifest)
 
-    def children(self) -> list[Record]:
+    def has(self, record: Record) -> bool:
+        """Whether an object exists, and is not being deleted."""
+        return record.metadata["uid"] in self.records and "deletionTimestamp" not in record.metadata
+
+    def children(self, owner: Record | None = None) -> list[Record]:
         """Return the objects that a controller could restore: it has made them for an owner, and no step wrote them."""
+        uids = self.records.keys() if owner is None else {owner.metadata["uid"]}
         return [
             record
             for record in self.records.values()
-            if record.creator and not record.manifest and "deletionTimestamp" not in record.metadata
+            if record.creator and not record.manifest and self.has(record)
             if not workloads.has_finished(record.obj)  # it does not run again
-            if record.metadata.get("ownerReferences")
-            or record.metadata.get("annotations", {}).get(OWNER_UID) in self.records
+            if any(reference["uid"] in uids for reference in record.metadata.get("ownerReferences") or ())
+            or record.metadata.get("annotations", {}).get(OWNER_UID) in uids
         ]
 
 
