@@ -163,6 +163,30 @@ def test_a_reconcile_sees_its_acknowledged_writes_and_generated_names_do_not_dif
     assert_converges(generates_name, STEPS, skip=["lost-response", "late-write", "old-leader:*"], rbac=False)
 
 
+NEAR, FAR = config("a"), config("a") | {"metadata": {"name": "a", "namespace": "far"}}
+SECOND_OWNER = {"apiVersion": "v1", "kind": "ConfigMap", "name": "second", "uid": "second"}
+SHARED = NEAR | {"metadata": NEAR["metadata"] | {"ownerReferences": [SECOND_OWNER]}}
+
+
+@pytest.mark.parametrize(
+    ("manifests", "faults"),
+    [
+        pytest.param([NEAR, FAR], "orphan:2 relist:2:App lag:2:ConfigMap", id="orphaning that no cache shows"),
+        pytest.param([NEAR], "delete-child:1:ConfigMap/default/a late-write:1:3 late-write:1:4", id="a late status"),
+        pytest.param([SHARED, FAR], "foreground:2 down:2", id="a child with a second owner"),
+        pytest.param([FAR], "late-write:1+:2", id="a child that is created after the deletion"),
+        pytest.param([FAR], "down:2", id="a child that is kept for lack of evidence"),
+        pytest.param([FAR], "orphan:2 down:2", id="a child that is kept and was orphaned"),
+    ],
+)
+def test_apply_children_survives_rare_orders_of_events(manifests: list[Json], faults: str) -> None:
+    def reconcile(app: Json, context: Context) -> None:
+        context.apply_children(manifests)
+
+    second = config("second") | {"metadata": {"name": "second", "namespace": "default", "uid": "second"}}
+    assert_converges(operator(reconcile), [create, delete], objects=[second], replay=faults, rbac=False)
+
+
 def test_uids_times_and_random_values_cause_no_alarm() -> None:
     def reconcile(app: Json, context: Context) -> None:
         uid, now = app["metadata"]["uid"], datetime.now(UTC).isoformat()

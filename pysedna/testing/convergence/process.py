@@ -146,6 +146,10 @@ class Process:
         self.errors.pop((controller.name, key), None)
         return None
 
+    def warned_owners(self, reason: str) -> list[str]:
+        """Return the uids of the objects that have recently got an event with this reason."""
+        return [dict(event.involved)["uid"] for _, event in self._manager.recent_events() if event.reason == reason]
+
     def next_due(self) -> float:
         """Return when the next retry or requeue is due; infinity if there is none."""
         return min((controller.queue.next_due() for controller in self.controllers), default=math.inf)

@@ -21,6 +21,7 @@ from informers.errors import describe_exception
 from informers.objects.models import kind_of
 from informers.rest.request import Request
 from pysedna.controller import Controller, CustomResource, Manager, TemporaryError, TerminalError, crd
+from pysedna.controller.children.marks import OWNER_UID
 from pysedna.controller.reconcile.request_pool import Task, one_by_one
 from pysedna.testing.convergence import outside, states, survey
 from pysedna.testing.convergence.process import Connection, Crash, Process, user_line
@@ -206,7 +207,9 @@ class _Simulation:
                     options["propagationPolicy"] = policy
                     self._run.step_records[-1].is_orphaned = policy == "Orphan"
             if options.get("propagationPolicy") == "Orphan":
-                self._orphans += self._world.children(owner)
+                for child in self._world.children(owner):
+                    child.owned = True  # so it is no leftover, even if it never had an owner reference
+                    self._orphans.append(child)
             request = replace(request, body=json.dumps(options).encode())
         return call(request, timeout)
 
@@ -412,8 +415,18 @@ class _Simulation:
                     self._run.programming_errors.setdefault(line, describe_exception(error))
         self._controller, self._heading = None, ""
         self._clock.advance(_TICK)
+        self._delete_kept_children()
         if self._process.connection.fatal is not None:
             self._restart()
+
+    def _delete_kept_children(self) -> None:
+        """If a fault has hidden how an owner was deleted, follow the advice of the event ChildrenKept, like a user."""
+        for uid in self._process.warned_owners("ChildrenKept") if self._run.faults else ():
+            for record in [*self._world.records.values()]:
+                is_child = record.metadata.get("annotations", {}).get(OWNER_UID) == uid
+                if is_child and not record.owned and self._world.has(record) and not survey.outlives(record):
+                    self._trace_line(f"a user deletes {states.title(record.obj)}, as the event ChildrenKept advises")
+                    self._world.client.resource(record.kind).delete(record.key)
 
     def _run_wave(self, tasks: Sequence[Task]) -> None:
         """Send writes that production sends side by side. Any one of them may be the only one to arrive."""
@@ -478,7 +491,7 @@ class _Simulation:
         for extended in self._extents():
             if self._inject("late-write", number, extended=extended):
                 self._delay(request, self._step + extended)
-                raise RequestTimeout("the server did not respond")
+                raise RequestTimeout("the server did not respond", maybe_applied=True)
         if request.name and b'resourceVersion"' in (request.body or b"") and self._inject("conflict", number):
             self._world.touch((request.info.api_version, kind), ObjectKey(request.namespace, request.name))
         if request.subresource == "status" and self._inject("other-writer", number):
@@ -492,7 +505,7 @@ class _Simulation:
             raise Crash
         if self._inject("lost-response", number):
             self._process.connection.lag.setdefault(kind, version)
-            raise RequestTimeout("the server did not respond")
+            raise RequestTimeout("the server did not respond", maybe_applied=True)
         return response
 
     def _delay(self, request: Request, step: int) -> None:
@@ -541,8 +554,6 @@ class _Simulation:
                 raise Violation(f"the controller does not come to rest: {text}") from error
 
     def _check_orphans(self) -> None:
-        for record in self._orphans:
-            record.owned = True  # so it is no leftover, even if it never had an owner reference
         lost = [each for each in self._orphans if not self._world.has(each)]
         if lost:
             lines = [f"- {states.title(record.obj)}" for record in lost]
