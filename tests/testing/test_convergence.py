@@ -175,6 +175,7 @@ SHARED = NEAR | {"metadata": NEAR["metadata"] | {"ownerReferences": [SECOND_OWNE
         pytest.param([NEAR], "delete-child:1:ConfigMap/default/a late-write:1:3 late-write:1:4", id="a late status"),
         pytest.param([SHARED, FAR], "foreground:2 down:2", id="a child with a second owner"),
         pytest.param([FAR], "late-write:1+:2", id="a child that is created after the deletion"),
+        pytest.param([FAR | {"kind": "Secret"}], "late-write:1+:2", id="the same for one that is never pruned"),
         pytest.param([FAR], "down:2", id="a child that is kept for lack of evidence"),
         pytest.param([FAR], "orphan:2 down:2", id="a child that is kept and was orphaned"),
     ],
@@ -184,7 +185,8 @@ def test_apply_children_survives_rare_orders_of_events(manifests: list[Json], fa
         context.apply_children(manifests)
 
     second = config("second") | {"metadata": {"name": "second", "namespace": "default", "uid": "second"}}
-    assert_converges(operator(reconcile), [create, delete], objects=[second], replay=faults, rbac=False)
+    setup = operator(reconcile, owns=[CONFIG, Owns(("v1", "Secret"), update=False)])
+    assert_converges(setup, [create, delete], objects=[second], replay=faults, rbac=False)
 
 
 def test_uids_times_and_random_values_cause_no_alarm() -> None:

@@ -122,8 +122,7 @@ class Pruner:
         stored = self._engine.kinds.stored(owner)
         late = [
             child
-            for child in stored
-            if child.retention is Retention.PRUNE and retention.is_deletable(child.obj, owner)
+            for child in retention.to_finalize(owner, stored)
             if not owner.can_be_referenced(child.obj.namespace)
             if fields.was_created_by(child.obj.to_dict(), owner.reconciler)  # and not restored from a backup
         ]
