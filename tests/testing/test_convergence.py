@@ -176,6 +176,7 @@ SHARED = NEAR | {"metadata": NEAR["metadata"] | {"ownerReferences": [SECOND_OWNE
         pytest.param([SHARED, FAR], "foreground:2 down:2", id="a child with a second owner"),
         pytest.param([FAR], "late-write:1+:2", id="a child that is created after the deletion"),
         pytest.param([FAR | {"kind": "Secret"}], "late-write:1+:2", id="the same for one that is never pruned"),
+        pytest.param([FAR], "old-leader:1:2", id="a child that an old leader creates after the deletion"),
         pytest.param([FAR], "down:2", id="a child that is kept for lack of evidence"),
         pytest.param([FAR], "orphan:2 down:2", id="a child that is kept and was orphaned"),
     ],
@@ -379,10 +380,3 @@ def test_a_random_choice_among_few_values_is_repeatable_and_causes_no_alarm() ->
 
 def test_an_invariant_fails_with_any_false_value_but_none() -> None:
     assert "the invariant does not hold" in report(operator(correct), invariant=lambda client: [])
-
-
-def test_a_child_in_another_namespace_that_appears_after_its_owner_is_gone_is_deleted() -> None:
-    def reconcile(app: Json, context: Context) -> None:
-        context.apply_children([config("a") | {"metadata": {"namespace": "other"}}])
-
-    assert_converges(operator(reconcile), [create, delete], replay="old-leader:1:2")

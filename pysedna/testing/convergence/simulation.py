@@ -243,7 +243,11 @@ class _Simulation:
             _, controller, request = self._late.pop(0)
             self._trace_line(f"the late write arrives: {_describe(request)}")
             with suppress(ApiError):
-                self._send(request, controller)
+                written = json.loads(self._send(request, controller)).get("metadata", {})
+                uid = written.get("annotations", {}).get(OWNER_UID)
+                # Only the process that has sent the write can tell such a child from one that a backup has restored.
+                if uid and uid not in self._world.records and controller not in self._process.controllers:
+                    self._delete_kept_children(uid)
             self._settle()
         step_record, external = self._run.step_records[-1], self._scenario.external
         state = states.snapshot(self._world.objects(), external and external(), self._scenario.ignore)
@@ -415,18 +419,18 @@ class _Simulation:
                     self._run.programming_errors.setdefault(line, describe_exception(error))
         self._controller, self._heading = None, ""
         self._clock.advance(_TICK)
-        self._delete_kept_children()
+        for uid in self._process.warned_owners("ChildrenKept") if self._run.faults else ():
+            self._delete_kept_children(uid)
         if self._process.connection.fatal is not None:
             self._restart()
 
-    def _delete_kept_children(self) -> None:
-        """If a fault has hidden how an owner was deleted, follow the advice of the event ChildrenKept, like a user."""
-        for uid in self._process.warned_owners("ChildrenKept") if self._run.faults else ():
-            for record in [*self._world.records.values()]:
-                is_child = record.metadata.get("annotations", {}).get(OWNER_UID) == uid
-                if is_child and not record.owned and self._world.has(record) and not survey.outlives(record):
-                    self._trace_line(f"a user deletes {states.title(record.obj)}, as the event ChildrenKept advises")
-                    self._world.client.resource(record.kind).delete(record.key)
+    def _delete_kept_children(self, owner_uid: str) -> None:
+        """Delete the children that `apply_children` leaves to the user, because it cannot know that they may go."""
+        for record in [*self._world.records.values()]:
+            is_child = record.metadata.get("annotations", {}).get(OWNER_UID) == owner_uid
+            if is_child and not record.owned and self._world.has(record) and not survey.outlives(record):
+                self._trace_line(f"a user deletes {states.title(record.obj)}, which was kept as a precaution")
+                self._world.client.resource(record.kind).delete(record.key)
 
     def _run_wave(self, tasks: Sequence[Task]) -> None:
         """Send writes that production sends side by side. Any one of them may be the only one to arrive."""
