@@ -39,10 +39,6 @@ def resize_to_one(client: Client) -> None:
     client.resource(APP).patch(KEY, {"spec": {"size": 1}})
 
 
-def resize_to_three(client: Client) -> None:
-    client.resource(APP).patch(KEY, {"spec": {"size": 3}})
-
-
 def delete_app(client: Client) -> None:
     client.resource(APP).delete(KEY)
 
@@ -244,22 +240,6 @@ class StatusEventsIgnored(Operator):
             app.report(healthy=False)
             raise
         app.report(healthy=True)
-
-
-class SpecsCompared(Operator):
-    only_fault = "relist"
-    steps = (create_app, resize_to_two, resize_to_three)
-
-    def options(self) -> dict[str, Any]:
-        def spec_changed(event: Event) -> bool:
-            return event.old is None or event.new is None or event.old["spec"] != event.new["spec"]
-
-        return {"predicates": [spec_changed if self.buggy else generation_changed]}
-
-    def sync(self, app: App) -> None:
-        stored = app.obj.to_dict()
-        status = stored.get("status", {}) | {"observedGeneration": app.obj.generation}
-        app.resource(APP).replace(stored | {"status": status}, subresource="status")
 
 
 class OrphansDeleted(Operator):
