@@ -10,7 +10,7 @@ A missing finalizer or child proves nothing. Without evidence the answer is None
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Literal
 
 from informers import Event, Object, Reason
@@ -43,14 +43,14 @@ def decide(owner: Owner, children: Iterable[Object], seen: Policy | None) -> Pol
         return "Orphan"
     if FOREGROUND in finalizers:
         return "Cascade"
-    shown = filter(None, (_of_child(owner, child) for child in children))
+    shown: Iterator[Policy] = (policy for child in children if (policy := _of_child(owner, child)))
     if seen == "Cascade" or recorded == annotation(owner.obj, "Cascade"):
         # A second request, which the watch has missed, may have orphaned the children, unless one has its reference.
         return "Cascade" if next(shown, "Cascade") == "Cascade" or "Cascade" in shown else None
     if recorded == annotation(owner.obj, None):
         return None  # `finalize` may have created children since then, which prove nothing
-    policies: set[Policy] = set(shown)
-    return policies.pop() if len(policies) == 1 else None
+    # A child without its reference may have been orphaned or edited. We cannot tell which.
+    return "Cascade" if set(shown) == {"Cascade"} else None
 
 
 def _of_child(owner: Owner, child: Object) -> Policy | None:

@@ -79,10 +79,7 @@ class Pruner:
         """
 
         def write(resource: Resource, current: Object) -> Object:
-            latest = replace(owner, obj=current)
-            self.policy = propagation.decide(latest, self._read_witnesses(children), seen)
-            if self.policy == "Orphan" and propagation.decide(latest, [], seen) is None:
-                self._warn_of_kept(retention.to_finalize(owner, children))  # an edit also removes an owner reference
+            self.policy = propagation.decide(replace(owner, obj=current), self._read_witnesses(children), seen)
             value = propagation.annotation(current, self.policy)
             if value == current.annotations.get(marks.PROPAGATION):
                 return current
@@ -112,8 +109,12 @@ class Pruner:
         children = [*stored.values()]
         self._update_references(children)
         to_delete = retention.to_finalize(owner, children)
-        if self.policy is None:
-            self._warn_of_kept(to_delete)
+        if self.policy is None and (kept := sorted(child.id for child in to_delete if self.is_orphaned(child))):
+            self._writer.warn(
+                "ChildrenKept",
+                f"kept {marks.name_some(kept)}: the operator cannot tell whether the object was deleted with "
+                "--cascade=orphan. If they and their data are no longer needed, delete them by hand",
+            )
         self._delete([child for child in to_delete if not self.is_orphaned(child)], children, _OWNER_DELETED)
 
     def delete_late_children(self) -> None:
@@ -127,14 +128,6 @@ class Pruner:
             if fields.was_created_by(child.obj.to_dict(), owner.reconciler)  # and not restored from a backup
         ]
         self._delete(late, stored, "its owner has been deleted")
-
-    def _warn_of_kept(self, children: Sequence[Stored]) -> None:
-        if kept := sorted(child.id for child in children if self.is_orphaned(child)):
-            self._writer.warn(
-                "ChildrenKept",
-                f"kept {marks.name_some(kept)}: the operator cannot tell whether the object was deleted with "
-                "--cascade=orphan. If they and their data are no longer needed, delete them by hand",
-            )
 
     def _children(self, applied: Collection[Outcome]) -> dict[ChildId, Stored]:
         cached = {child.id: child for child in self._engine.kinds.stored(self._writer.owner)}

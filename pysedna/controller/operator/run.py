@@ -85,9 +85,8 @@ class Run:
         if self._children.owner.is_deleted:
             raise Cancelled("the object has been deleted")
         result = self._call_and_prune(self._spec.reconcile)
-        verdict = self._verdict_on_children()
-        self._record.verdict = verdict
-        self._write_status(verdict)
+        self._record.verdict = self._verdict_on_children()
+        self._write_status(self._record.verdict)
         return self._with_delays(result)
 
     def _finalize(self, seen: Policy | None) -> Result | None:

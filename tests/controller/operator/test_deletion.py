@@ -56,7 +56,7 @@ def app(programs: Programs) -> App:
         pytest.param({"annotations": {PROPAGATION: "Cascade app"}}, [RELEASED], None, None, id="orphaned later"),
         pytest.param({"annotations": {PROPAGATION: "Unknown app"}}, [REFERENCED], None, None, id="doubt lasts"),
         pytest.param({}, [REFERENCED], None, "Cascade", id="references stay"),
-        pytest.param({}, [RELEASED], None, "Orphan", id="references are gone"),
+        pytest.param({}, [RELEASED], None, None, id="orphaned or edited"),
         pytest.param({}, [REFERENCED, RELEASED], None, None, id="children disagree"),
         pytest.param({}, [REFERENCED, RELEASED], "Cascade", "Cascade", id="one was edited"),
         pytest.param({}, [RELEASED], "Cascade", None, id="children contradict the event"),
