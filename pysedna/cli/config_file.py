@@ -27,7 +27,7 @@ _SEDNA_NAMES = {
 _UNSET_IF_EMPTY = ("kubeConfig", "namespace")
 _WITHOUT_EFFECT = {
     "master": "set the server in the kubeconfig",
-    "minResyncPeriodSeconds": "the caches need no periodic resync",
+    "minResyncPeriodSeconds": "controllers resync every ten hours",
 }
 
 

@@ -53,7 +53,7 @@ def test_the_configuration_of_sedna_is_understood(tmp_path: Path, caplog: pytest
         "knowledge_base_server": "http://kb.sedna:9020",
     }
     assert [record.getMessage() for record in caplog.records] == [
-        f"{tmp_path}/manager.yaml, line 11: minResyncPeriodSeconds has no effect: the caches need no periodic resync"
+        f"{tmp_path}/manager.yaml, line 11: minResyncPeriodSeconds has no effect: controllers resync every ten hours"
     ]
 
 
