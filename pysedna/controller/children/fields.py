@@ -14,6 +14,7 @@ from typing import Any
 
 import msgspec
 
+from informers.objects.timestamps import unix_time
 from informers.objects.views import Json
 
 Path = tuple[str, ...]  # members of FieldsV1, such as ("f:spec", "f:replicas")
@@ -53,7 +54,9 @@ def members(value: Json | list[Any], fields: Json) -> list[tuple[Any, str]]:
 def was_created_by(stored: Json, manager: str) -> bool:
     """Whether an apply of `manager` has created the object. In a restored one, that apply is older than the object."""
     entry = _apply_entry(_entries(stored), manager)
-    return entry is not None and entry.get("time", "") >= stored["metadata"]["creationTimestamp"]
+    # The server notes the time of the apply first, and the next second may begin before it sets the creationTimestamp.
+    created = unix_time(stored["metadata"]["creationTimestamp"], 0.0)
+    return entry is not None and unix_time(entry.get("time", ""), 0.0) >= created - 1
 
 
 def lost(manifest: Any, fields: Mapping[str, Any] | None, stored: Any) -> Path | None:

@@ -88,7 +88,10 @@ def test_a_refused_field_is_claimed_only_if_the_manifest_does_not_set_it(refused
     assert managers(fields.claim_obstacles(obj, MANIFEST, "us", [refused])) == expected
 
 
-@pytest.mark.parametrize(("applied", "expected"), [("2026-01-02T00:00:00Z", True), ("2026-01-01T00:00:00Z", False)])
+@pytest.mark.parametrize(
+    ("applied", "expected"),
+    [("2026-01-02T00:00:00Z", True), ("2026-01-01T23:59:59Z", True), ("2026-01-01T00:00:00Z", False)],
+)
 def test_an_apply_older_than_the_creation_timestamp_does_not_count_as_the_creation(
     applied: str, expected: bool
 ) -> None:
