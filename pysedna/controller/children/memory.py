@@ -19,5 +19,7 @@ class Memory:
         self.uid = uid
         self.fights = Fights(clock)
         self.retries = Retries(clock)
+        self.has_created = False
+        """Whether a reconcile has tried to create a child, see `propagation`."""
         self.unanswered: dict[ChildId, tuple[str, str]] = {}
         """The children outside its namespace whose creation has failed but may still be applied, with their kinds."""

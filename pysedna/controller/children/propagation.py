@@ -32,18 +32,19 @@ def of_event(event: Event) -> Policy | None:
     return "Cascade" if is_first else None
 
 
-def decide(owner: Owner, children: Iterable[Object], seen: Policy | None) -> Policy | None:
+def decide(owner: Owner, children: Iterable[Object], seen: Policy | None, *, has_created: bool) -> Policy | None:
     """Return how `owner` was deleted; None if there is no evidence, or if it contradicts itself.
 
     :param children: those that were given an owner reference. If they are needed, they must be read from the server
     :param seen: what the events of the owner have proved
+    :param has_created: whether this process has created children for `owner`
     """
     finalizers, recorded = owner.obj.finalizers, owner.obj.annotations.get(PROPAGATION)
     if ORPHAN in finalizers or seen == "Orphan" or recorded == annotation(owner.obj, "Orphan"):
         return "Orphan"
     if FOREGROUND in finalizers:
         return "Cascade"
-    shown: Iterator[Policy] = (policy for child in children if (policy := _of_child(owner, child)))
+    shown: Iterator[Policy] = (policy for child in children if (policy := _of_child(owner, child, has_created)))
     if seen == "Cascade" or recorded == annotation(owner.obj, "Cascade"):
         # A second request, which the watch has missed, may have orphaned the children, unless one has its reference.
         return "Cascade" if next(shown, "Cascade") == "Cascade" or "Cascade" in shown else None
@@ -53,12 +54,14 @@ def decide(owner: Owner, children: Iterable[Object], seen: Policy | None) -> Pol
     return "Cascade" if set(shown) == {"Cascade"} else None
 
 
-def _of_child(owner: Owner, child: Object) -> Policy | None:
+def _of_child(owner: Owner, child: Object, has_created: bool) -> Policy | None:
     if not owner.is_referenced_by(child):
         # A foreground deletion also removes the reference, from a child that has a second owner.
         return None if child.owner_references else "Orphan"
-    # A reconcile with a stale cache may have created the child after the others were orphaned.
-    return "Cascade" if child.metadata["creationTimestamp"] <= owner.obj.metadata["deletionTimestamp"] else None
+    # A reconcile with a stale cache may have created the child after the others were orphaned. Timestamps have whole
+    # seconds, so if this process has run such reconciles, a child from the same second proves nothing either.
+    created, deleted = child.metadata["creationTimestamp"], owner.obj.metadata["deletionTimestamp"]
+    return "Cascade" if created < deleted or (created == deleted and not has_created) else None
 
 
 def annotation(owner: Object, policy: Policy | None) -> str:

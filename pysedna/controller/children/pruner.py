@@ -79,7 +79,8 @@ class Pruner:
         """
 
         def write(resource: Resource, current: Object) -> Object:
-            self.policy = propagation.decide(replace(owner, obj=current), self._read_witnesses(children), seen)
+            witnesses, has_created = self._read_witnesses(children), self._writer.memory.has_created
+            self.policy = propagation.decide(replace(owner, obj=current), witnesses, seen, has_created=has_created)
             value = propagation.annotation(current, self.policy)
             if value == current.annotations.get(marks.PROPAGATION):
                 return current

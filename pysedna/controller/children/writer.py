@@ -197,6 +197,8 @@ class ChildWriter:
         """Send `write` or, if it is refused, what clears the way for it. Return which one it was, and the child."""
         if write.takes and stored is not None:
             self._check_takeover(stored, write.takes)
+        if stored is None:
+            self.memory.has_created = True
         try:
             return write, self._send(desired.kind, desired.id, write)
         except RequestError as error:

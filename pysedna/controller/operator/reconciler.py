@@ -95,7 +95,7 @@ class ObjectReconciler:
     def _read(self, key: ObjectKey, attempt: Attempt) -> Object | None:
         cache = self._cache
         obj = cache.informer.lister.get(key)
-        if obj is not None and (cache.options.metadata_only or cache.informer.transform):
+        if obj is not None and cache.options.is_partial:
             obj = get_live(attempt.client.resource(cache.kind), key)  # the function expects all of it
         return obj if obj is not None and (self._shard is None or self._shard.has(obj)) else None
 
@@ -116,7 +116,7 @@ class ObjectReconciler:
             return run.finalize(self._events.deletions.get(obj.uid))
         # Do this after an error too: the request that removes the finalizer may have timed out but succeeded.
         finally:
-            if record.unanswered and run.policy == "Cascade":
+            if record.unanswered and run.pruner.policy == "Cascade":
                 with self._lock:
                     self._awaiting[obj.key] = obj
 

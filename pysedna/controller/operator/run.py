@@ -59,13 +59,9 @@ class Run:
             self._store(draft := Draft(obj, obj, change.old, change.old), change, None, attempt.client)
             obj = draft.current
         self._children = ChildSet(shared.engine, obj, record, attempt)
+        self.pruner = self._children.pruner
         self._subject: Subject | None = None
         self._draft = Draft(obj, obj, stored := status_of(obj), stored)
-
-    @property
-    def policy(self) -> Policy | None:
-        """How the object was deleted, if `finalize` has found that out."""
-        return self._children.pruner.policy
 
     def reconcile(self) -> Result | None:
         """Reconcile an object that is not being deleted."""
@@ -90,8 +86,7 @@ class Run:
         return self._with_delays(result)
 
     def _finalize(self, seen: Policy | None) -> Result | None:
-        pruner = self._children.pruner
-        pruner.find_policy(seen)
+        self.pruner.find_policy(seen)
         result = None if self._spec.finalize is None else self._call_and_prune(self._spec.finalize)
         if result is not None and result.requeue_after is not None:
             self._write_status(status.FINALIZING)
@@ -100,11 +95,11 @@ class Run:
         if any(outcome.waiting for outcome in outcomes) and (unready := first_unready(outcomes)):
             self._write_status(status.not_ready(*unready))  # a later stage has yet to be applied
             return self._with_delays(None)
-        pruner.find_policy(seen, outcomes)  # the function may have created a child
-        pruner.finalize(outcomes)
-        if pruner.waits_for is not None:
+        self.pruner.find_policy(seen, outcomes)  # the function may have created a child
+        self.pruner.finalize(outcomes)
+        if self.pruner.waits_for is not None:
             waiting = Readiness("InProgress", "it has to be gone before the other children are deleted")
-            self._write_status(status.not_ready(pruner.waits_for, waiting))
+            self._write_status(status.not_ready(self.pruner.waits_for, waiting))
             return self._with_delays(None)
         if (change := self._change()).old != change.new:
             self._write_status(None)
@@ -126,10 +121,8 @@ class Run:
     def _update_finalizers(self) -> None:
         """Add our finalizer if there is something to finalize. It takes the place of the former ones."""
         owner, finalizer = self._children.owner.obj, self._shared.engine.finalizer
-        needed = self._spec.finalize is not None
-        if (needed and finalizer not in owner.finalizers) or any(
-            map(owner.finalizers.__contains__, self._spec.former_finalizers)
-        ):
+        has_former = any(name in owner.finalizers for name in self._spec.former_finalizers)
+        if has_former or (self._spec.finalize is not None and finalizer not in owner.finalizers):
             # Raise if the object cannot be decoded. We could not call `finalize` for it either, so our finalizer would
             # block its deletion forever.
             Subject(owner, self._spec.kind)
@@ -228,7 +221,7 @@ class Run:
         return written
 
     def _write_status(self, verdict: Verdict | None, change: Change | None = None) -> None:
-        draft, left, name = self._current_draft(), self._children.pruner.left, self._spec.name
+        draft, left, name = self._current_draft(), self.pruner.left, self._spec.name
 
         def report() -> Report:
             if not self._spec.reports_status:

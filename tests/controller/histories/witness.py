@@ -48,7 +48,7 @@ class Witness:
             owner_uid(secret) == deleted.uid and secret.owner_references
             for versions in self._lives("Secret")
             for secret in versions
-            if secret.metadata["creationTimestamp"] <= deleted.metadata["deletionTimestamp"]
+            if secret.metadata["creationTimestamp"] < deleted.metadata["deletionTimestamp"]
         )
 
     def lost_data(self, user: User, network: Network) -> Iterator[str]:

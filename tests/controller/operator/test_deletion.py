@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
+import time_machine
 
 from informers import Event, EventType, Object, Reason, RequestTimeout
 from pysedna.controller import Context, Owns, Result
@@ -61,11 +62,13 @@ def app(programs: Programs) -> App:
         pytest.param({}, [REFERENCED, RELEASED], "Cascade", "Cascade", id="one was edited"),
         pytest.param({}, [RELEASED], "Cascade", None, id="children contradict the event"),
         pytest.param({}, [SHARED], "Cascade", "Cascade", id="a second owner proves nothing"),
+        pytest.param({}, [owned_by("app", creationTimestamp=DELETED)], None, None, id="a child that may be late"),
         pytest.param({}, [LATE], None, None, id="a late child proves nothing"),
     ],
 )
 def test_the_kind_of_a_deletion_follows_from_evidence(metadata: Json, children: Any, seen: Any, expected: Any) -> None:
-    assert propagation.decide(Owner(stored(deletionTimestamp=DELETED, **metadata), "test"), children, seen) == expected
+    owner = Owner(stored(deletionTimestamp=DELETED, **metadata), "test")
+    assert propagation.decide(owner, children, seen, has_created=True) == expected
 
 
 @pytest.mark.parametrize("reason", Reason)
@@ -106,6 +109,25 @@ def test_orphaning_is_recognized_although_the_cache_of_the_children_lags(app: Ap
     programs.lag["ConfigMap"] = 0
     app.edit(MAP, {"metadata": {"ownerReferences": None}})
     programs.settle()
+    assert (app.get(), len(programs.client.stored(*ROLE))) == (None, 1)
+
+
+def test_a_child_that_a_stale_reconcile_creates_after_the_orphaning_is_no_evidence(
+    app: App, programs: Programs
+) -> None:
+    with time_machine.travel(2e9, tick=False):
+        programs.start(APP, naming([child(ROLE), child(MAP)]), owns=[ROLE, MAP], name="apps")
+        programs.settle()
+        programs.lag["App"] = int(app.get().resource_version)
+        app.client.resource(APP).delete(app.key, propagation="Orphan")
+        app.edit(APP, {"metadata": {"finalizers": ["pysedna.io/apps"]}})
+        app.client.resource(MAP).delete(app.key)
+        programs.settle()
+        assert app.get(MAP).owner_references
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(propagation, "of_event", lambda event: None)  # the watch has missed the request
+            programs.lag.clear()
+            programs.settle()
     assert (app.get(), len(programs.client.stored(*ROLE))) == (None, 1)
 
 
