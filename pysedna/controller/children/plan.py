@@ -18,6 +18,7 @@ from informers.objects.views import Json
 from pysedna.controller.children import changes, fields, jobs, marks
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.marks import Owner, Relation
+from pysedna.controller.children.replacement import STATEFUL_SET, replacement
 from pysedna.controller.children.retention import KEEP_ANNOTATIONS, Retention, retention
 from pysedna.controller.errors import OwnershipConflict, TemporaryError
 from pysedna.controller.util.ownership import owner_reference
@@ -31,6 +32,10 @@ _REMOVED_VERSION = re.compile(r"request to convert CR to an invalid group/versio
 _QUOTA = re.compile(r"exceeded quota: \S+, requested: (\S+), used: \S+, limited: (\S+)")
 _ALLOCATED = ("clusterIP", "clusterIPs", "healthCheckNodePort")
 _FIXED_AT_CREATION = ("Job", "PersistentVolume", "PersistentVolumeClaim", "Pod")  # no field can be removed from them
+_REPLACE_ADVICE = {
+    **dict.fromkeys(("Job", "Pod"), "deletes it even while it runs, and starts it again"),
+    "StatefulSet": 'keeps its claims and enlarges them (see "Grow a volume", docs/howto/grow-a-volume.md)',
+}
 _TAKEN = {
     Relation.OWN: ("restored", "its label or owner reference was out of date"),
     Relation.RESTORED: ("took back", "it carries the name of this owner"),
@@ -106,10 +111,16 @@ def after_rejection(owner: Owner, desired: Desired, stored: Object, write: Write
     if is_same or marks.PARTS not in stored.annotations:
         advice = "make the manifest match it, or delete it, which loses its data and stops its pods"
         raise TemporaryError(f"an immutable field of {desired.id} differs from its manifest: {advice}. {error}")
-    if desired.owns.replace:
-        return deletion(stored, "an immutable field has changed, so it is replaced", wait=True)
-    advice = f", or use Owns({desired.id.kind}, replace=True), which deletes it even while it runs, and starts it again"
-    advice = advice if desired.id.kind in ("Job", "Pod") else ""
+    effect, advice = replacement(stored, desired.manifest), _REPLACE_ADVICE.get(desired.id.kind, "")
+    if effect.outcome == "blocked":
+        advice = f", because {effect.message}"
+    elif _retention(desired, stored) is Retention.KEEP:
+        advice = ", because it is marked to be kept"
+    elif desired.owns.replace:
+        cause = "an immutable field has changed, so it is replaced"
+        return deletion(stored, f"{cause}: {effect.message}" if effect.message else cause, replacing=True)
+    elif advice:
+        advice = f", or use Owns({desired.id.kind}, replace=True), which {advice}"
     raise TemporaryError(f"an immutable field of {desired.id} would change: undo the change{advice}. {error}")
 
 
@@ -138,10 +149,15 @@ def may_be_name_or_quota_clash(error: ApiError) -> bool:
     return isinstance(error, AlreadyExistsError)
 
 
-def deletion(stored: Object, cause: str, *, wait: bool = False) -> Write:
-    """Return the deletion of a child. With `wait`, a workload stays until its pods are gone."""
-    has_pods = wait and "template" in (stored.get("spec") or {})
-    body = {"metadata": _version(stored), "propagation": "Foreground" if has_pods else "Background"}
+def deletion(stored: Object, cause: str, *, replacing: bool = False) -> Write:
+    """Return the deletion of a child.
+
+    With `replacing`, a StatefulSet leaves its pods and claims behind, and another workload waits for its pods to go.
+    """
+    propagation = "Background"
+    if replacing and "template" in (stored.get("spec") or {}):
+        propagation = "Orphan" if marks.ChildId.of(stored)[:2] == STATEFUL_SET else "Foreground"
+    body = {"metadata": _version(stored), "propagation": propagation}
     return Write("delete", body, "deleted", cause, last=False)
 
 

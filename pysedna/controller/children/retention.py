@@ -18,7 +18,7 @@ from pysedna.controller.reconcile.watches import Owns
 
 KEEP, _HELM_POLICY = KEEP_ANNOTATIONS = ("pysedna.io/keep", "helm.sh/resource-policy")
 _NAMESPACE = ("", "Namespace")
-_DATA = (_NAMESPACE, ("", "PersistentVolume"), ("", "PersistentVolumeClaim"), CRD)
+DATA = (_NAMESPACE, ("", "PersistentVolume"), ("", "PersistentVolumeClaim"), CRD)
 _TAKEN = re.compile(r"already|exceeded quota|in use")  # as for a node port, a quota, or the host of an Ingress
 
 
@@ -55,7 +55,7 @@ def retention(child: ChildId, owns: Owns, annotations: Mapping[str, str]) -> Ret
         keep = owns.keep if owns.keep is not None else child[:2] == CRD and not owns.prune
     if keep:
         return Retention.KEEP
-    holds_data = child[:2] in _DATA or (child[:2] == ("", "Secret") and not owns.update)
+    holds_data = child[:2] in DATA or (child[:2] == ("", "Secret") and not owns.update)
     prune = owns.prune if owns.prune is not None else not holds_data
     return Retention.PRUNE if prune else Retention.WITH_OWNER
 

@@ -1,0 +1,44 @@
+"""What replacing a child does. tests/kube/test_replaced_stateful_sets.py has the real controllers."""
+
+from typing import Any
+
+import pytest
+
+from informers import Object
+from pysedna.controller.children.replacement import replacement
+from tests.controller.children.apps import MAP, STATEFUL_SET, Json, child, definition, job, workload
+
+CLAIM = ("v1", "PersistentVolumeClaim")
+
+
+def claim(name: str = "data", size: str = "1Gi") -> Json:
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
+    return {"metadata": {"name": name}, "spec": spec}
+
+
+def database(*claims: Json, labels: Json | None = None, **spec: Any) -> Json:
+    manifest = workload(STATEFUL_SET, volumeClaimTemplates=[*claims] or [claim()], **spec)
+    manifest["spec"]["template"]["metadata"]["labels"] = labels or {"app": "a", "tier": "db"}
+    return manifest
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "outcome", "reason"),
+    [
+        (database(), database(claim(size="2Gi")), "pods adopted", "claims are kept"),
+        (database(), database(claim(size="1024Mi"), podManagementPolicy="Parallel"), "pods adopted", ""),
+        (database(), database(selector={"matchLabels": {"tier": "db"}}), "pods adopted", ""),
+        (database(claim(), claim("logs")), database(), "pods adopted", ""),
+        (database(), database(selector={"matchLabels": {"app": "b"}}), "pods replaced", "selector"),
+        (database(), database(serviceName="db"), "pods replaced", "serviceName"),
+        (database(), database(claim(), claim("logs")), "pods replaced", "the volume logs is new"),
+        (database(), database(claim(size="1G")), "blocked", "data cannot shrink from 1Gi to 1G"),
+        (job(), job("migrate:2"), "pods replaced", ""),
+        (child(MAP), child(MAP), "recreated", ""),
+        *[(each, each, "blocked", "data") for each in (child(CLAIM), child(("v1", "Namespace")), definition())],
+    ],
+)
+def test_the_effect_of_a_replacement(old: Json, new: Json, outcome: str, reason: str) -> None:
+    effect = replacement(Object.from_dict(old), new)
+    assert effect.outcome == outcome
+    assert reason in effect.message
