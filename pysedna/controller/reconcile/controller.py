@@ -239,6 +239,10 @@ class Controller:
                     stop.set()  # a failure stops the manager anyway, and the other reconciles must end first
                     raise self._fatal
                 tick(self)
+        except InformerStopped:
+            # A manager that has lost its lease stops the informers without waiting for a controller that is starting.
+            if not stop.is_set():
+                raise
         finally:
             for registration in registrations:
                 registration.remove()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Iterator
+from contextlib import nullcontext
 from queue import SimpleQueue
 from unittest.mock import Mock
 from uuid import UUID
@@ -91,6 +92,23 @@ def test_a_key_is_postponed_while_the_cache_lacks_its_last_writes(
     harness.informer.start()
     harness.assert_postponed()
     wait.assert_called_with(KEY, 1.0)
+
+
+@pytest.mark.parametrize("is_stopping", [True, False])
+def test_an_informer_that_stops_during_the_start_is_an_error_unless_the_controller_stops_too(
+    is_stopping: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    harness = Harness()
+
+    def become_ready() -> bool:
+        if is_stopping:
+            harness.stop.set()
+        harness.informer.stop()
+        return True
+
+    monkeypatch.setattr(harness.controller, "is_ready", become_ready)
+    with nullcontext() if is_stopping else pytest.raises(InformerStopped):
+        harness.controller.run(harness.stop)
 
 
 def test_each_reconcile_has_its_own_uuid(harness: Harness) -> None:
