@@ -78,6 +78,10 @@ class ObjectReconciler:
         self._shared.engine.own_versions.enqueue = controller.enqueue
         self._events.enqueue_after = lambda key, seconds: controller.enqueue(key, after=seconds)
 
+    def omit_causes(self) -> None:
+        """Do not explain unready workloads by their pods. For simulations."""
+        self._shared = replace(self._shared, finds_causes=False)
+
     def __call__(self, key: ObjectKey, attempt: Attempt) -> Result | None:
         """Reconcile the object with this key, if it exists."""
         obj = self._read(key, attempt)

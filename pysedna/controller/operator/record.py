@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from informers import Object
+from pysedna.controller.children.causes import Stall
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.memory import Memory
 from pysedna.controller.operator.status import verdict_of
@@ -19,6 +20,8 @@ class Record(Memory):
         super().__init__(obj.uid, clock)
         self.verdict = verdict_of(status_of(obj))
         """Our last verdict on Ready. Temporary errors of the server do not replace it."""
+        self.stall: Stall | None = None
+        """The workload that our last verdict waits for."""
         self.unsaved: Change | None = None
         """What the function has changed in the status, if the server could not store that."""
         self.left: Sequence[ChildId] = ()

@@ -12,6 +12,7 @@ from informers import AlreadyExistsError, Client, ConflictError, ForbiddenError,
 from informers.errors import RequestError, describe_exception
 from leaderelection import NotLeading
 from pysedna.controller.arguments import expect
+from pysedna.controller.children import causes
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.propagation import Policy
@@ -40,6 +41,7 @@ class Shared:
     """What the runs of one reconciler have in common.
 
     :param warned: the ignored fields that we have already warned about
+    :param finds_causes: whether Ready explains an unready workload by its pods
     """
 
     spec: ReconcilerSpec
@@ -47,6 +49,7 @@ class Shared:
     statuses: StatusWriter
     verdicts: Verdicts
     warned: set[str] = field(default_factory=set)
+    finds_causes: bool = True
 
 
 class Run:
@@ -171,12 +174,13 @@ class Run:
     # The status
 
     def _verdict_on_children(self) -> Verdict | None:
-        children = self._children
+        children, stall, self._record.stall = self._children, self._record.stall, None
         if not self._spec.reports_status or self._sets_ready():
             return None
         if unready := first_unready([*children.outcomes.values()]):
             child, state = unready  # the name of a child is no secret, even if a Secret has it as a host name
-            return status.not_ready(child, Readiness(state.state, self._redacted(state.message)))
+            message = "; ".join(filter(None, (state.message, self._cause(child, state, stall))))
+            return status.not_ready(child, Readiness(state.state, self._redacted(message)))
         if children.is_complete:
             return status.ALL_READY
         if not self._spec.owns:
@@ -188,6 +192,16 @@ class Run:
             return None
         last = self._record.verdict
         return last if last is not None and last.is_lasting else status.NOT_APPLIED
+
+    def _cause(self, child: ChildId, state: Readiness, last: causes.Stall | None) -> str:
+        """Return what the pods of an unready child add to its message."""
+        outcome, verdict = self._children.outcomes[child], self._record.verdict
+        if outcome.stored is None or outcome.waiting or outcome.error or not self._shared.finds_causes:
+            return ""
+        message = verdict.message if verdict is not None and verdict.message.startswith(f"{child} ") else ""
+        reported = message.partition(causes.PREFIX)[2]
+        stall = self._record.stall = causes.follow(last, outcome.stored, state, reported, self._attempt)
+        return causes.PREFIX + stall.cause if stall is not None and stall.cause else ""
 
     def _sets_ready(self) -> bool:
         has_done_all = self._children.is_complete or not self._spec.owns

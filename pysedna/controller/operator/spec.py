@@ -12,6 +12,7 @@ from typing import Any
 from informers import ObjectKey
 from informers.objects.models import Kind, kind_of
 from pysedna.controller.arguments import expect, expect_names
+from pysedna.controller.children import causes
 from pysedna.controller.children.jobs import JOB
 from pysedna.controller.children.marks import Adopt, finalizer_of
 from pysedna.controller.children.order import CRD
@@ -82,6 +83,8 @@ class ReconcilerSpec:
             yield for_selected(child.kind, child, ["get", "create", "patch"])
             if child.prune is not False or child.replace or any(self._is_noted(each, resources) for each in self.owns):
                 yield for_selected(child.kind, child, ["delete"])
+            if self.reports_status and kind_of(child.kind) in causes.WORKLOADS:
+                yield from (Permit(kind, ["list"], child.namespaces) for kind in (causes.POD, causes.EVENT))
 
     def _is_noted(self, child: Owns, resources: Resources) -> bool:
         """Whether such a child may give its owner a finalizer, or the record of completed Jobs."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import copy
 import logging
+import math
 import threading
 from collections.abc import Awaitable, Callable, Mapping, MutableMapping, Sequence
 from dataclasses import dataclass, field
@@ -74,6 +75,8 @@ class Attempt:
     lifespans: Mapping[Any, Any] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
+        self.resync_within = math.inf
+        """Seconds until the key is due again. Unlike a `requeue_after`, the next reconcile cancels it."""
         self._writes = WritesInFlight()
         self.reader = CachedReader(self.caches, self.unguarded)
         self.seen_secrets = self.reader.seen_secrets

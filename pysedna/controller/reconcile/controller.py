@@ -356,7 +356,7 @@ class Controller:
                 self._logged.pop(key, None)
         if debug:
             attempt.log.debug("reconcile took %.3f s: %s", took, decision)
-        self._requeue(key, decision)
+        self._requeue(key, decision, attempt.resync_within)
         if not existed and decision.requeue is Requeue.NO:
             self._forget_if_gone(key)
         return outcome
@@ -444,15 +444,15 @@ class Controller:
         exc_info = error if reference is None else None
         attempt.log.error("reconcile %s: %s%s", what, message, reference or "", exc_info=exc_info)
 
-    def _requeue(self, key: ObjectKey, decision: Decision) -> None:
+    def _requeue(self, key: ObjectKey, decision: Decision, resync_within: float) -> None:
         if decision.forget:
             self.queue.forget(key)
         if decision.requeue is Requeue.RATE_LIMITED:
             self.queue.add_rate_limited(key)
         elif decision.requeue is Requeue.AFTER:
             self.queue.add_after(key, decision.delay, priority=decision.priority)
-        elif not decision.terminal:
-            self._resync.schedule(key)
+        if resync_within < math.inf or (decision.requeue is Requeue.NO and not decision.terminal):
+            self._resync.schedule(key, resync_within)
 
 
 def tick(controller: Controller) -> None:

@@ -16,6 +16,7 @@ from informers import ObjectKey
 
 _JITTER = 0.1  # as in controller-runtime
 _SCANS = 500  # per period
+_SCAN_SECONDS = 2.0  # at most between two scans
 
 
 class Resync:
@@ -36,11 +37,13 @@ class Resync:
         with self._lock:
             self._due[key] = math.inf
 
-    def schedule(self, key: ObjectKey) -> None:
-        """Make a key due in about one period, unless it has been forgotten meanwhile."""
+    def schedule(self, key: ObjectKey, within: float = math.inf) -> None:
+        """Make a key due in about one period, or in `within` seconds if that is sooner, unless it was forgotten."""
         with self._lock:
             if key in self._due:
-                self._due[key] = self._now() + self._period * self._random.uniform(1 - _JITTER, 1 + _JITTER)
+                self._due[key] = self._now() + min(
+                    within, self._period * self._random.uniform(1 - _JITTER, 1 + _JITTER)
+                )
 
     def forget(self, key: ObjectKey) -> None:
         """Drop the key of an object that is gone."""
@@ -56,7 +59,7 @@ class Resync:
         """Return the keys that have become due since the last call."""
         if (now := self._now()) < self._next_scan:
             return []
-        self._next_scan = now + self._period / _SCANS
+        self._next_scan = now + min(self._period / _SCANS, _SCAN_SECONDS)
         with self._lock:
             keys = [key for key, due in self._due.items() if due <= now]
             self._due.update(dict.fromkeys(keys, math.inf))

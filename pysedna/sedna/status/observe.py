@@ -16,22 +16,13 @@ from msgspec.structs import replace
 from informers import Object
 from informers.objects.timestamps import rfc3339, unix_time
 from informers.redaction import redact
+from pysedna.pod_problems import CRASH_LOOP, container_statuses, failure_message
 from pysedna.sedna.api.learning import TrainTrigger
 from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.claims import NOT_SENT
 from pysedna.sedna.edge.disconnections import disconnected_nodes
 from pysedna.sedna.jobs.children import labels
-from pysedna.sedna.jobs.children.pod_state import (
-    CRASH_LOOP,
-    PodState,
-    container_statuses,
-    failure_message,
-    node_name,
-    pending_message,
-    pod_problem,
-    pod_state,
-    restarts,
-)
+from pysedna.sedna.jobs.children.pod_state import PodState, node_name, pending_message, pod_problem, pod_state, restarts
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.status.snapshot import (
     TERMINATING,

@@ -106,6 +106,10 @@ class Process:
         use_stand_ins(self._manager, scenario.lifespans)
         controllers = self._manager.controllers()
         self.controllers = [each for each in controllers if not isinstance(each.reconciler, ObjectTasks)]
+        for controller in controllers:
+            # The search for a cause is repeated like a resync, and its result depends on the timing of a run.
+            if isinstance(controller.reconciler, ObjectReconciler):
+                controller.reconciler.omit_causes()
         self._deliver()
         self._stack = ExitStack()
         self._workers = {

@@ -7,7 +7,7 @@ from typing import Any, cast
 from informers import Client
 from informers.rest.request import Backend, Request
 from pysedna.controller import Controller, Manager
-from pysedna.controller.reconcile.controller import stepping
+from pysedna.controller.reconcile.controller import stepping, tick
 from pysedna.testing import FakeClient, FakeRecorder
 from pysedna.testing.convergence.process import Connection
 from pysedna.testing.fake_client import backend_of
@@ -57,6 +57,7 @@ class Programs(ExitStack):
 
     def _step(self, manager: Manager, controller: Controller, process: Callable[..., object]) -> bool:
         _deliver_events(manager)
+        tick(controller)
         if not len(controller.queue):
             return False
         process(key := controller.queue.get(0))

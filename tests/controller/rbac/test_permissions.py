@@ -81,6 +81,10 @@ CASES: dict[str, tuple[Setup, set[str]]] = {
     ),
     "children": (
         lambda manager: manager.reconciler(App, nothing, owns=[DEPLOYMENT]),
+        {READ, "list,create,patch events", "list pods", STATUS, BLOCK, f"{CHILD} deployments"},
+    ),
+    "pods are not listed without a Ready to explain": (
+        lambda manager: manager.reconciler(App, nothing, owns=[DEPLOYMENT], report_status=False),
         {READ, EVENTS, STATUS, BLOCK, f"{CHILD} deployments"},
     ),
     "a cluster-scoped child needs a finalizer instead of an owner reference": (

@@ -8,30 +8,15 @@ See https://kubernetes.io/docs/concepts/workloads/pods/disruptions/#pod-disrupti
 from __future__ import annotations
 
 import enum
-from collections.abc import Mapping
-from typing import Any
 
 from informers import Object
+from pysedna.pod_problems import container_statuses, disruption_of, find_problem
 from pysedna.sedna.jobs.children.problems import Problem
-
-CRASH_LOOP = "CrashLoopBackOff"
 
 # Reasons of the condition DisruptionTarget with which the control plane announces that it deletes a pod.
 _DELETIONS = ("DeletionByPodGC", "DeletionByTaintManager", "EvictionByEvictionAPI", "PreemptionByScheduler")
 # Values of status.reason of a pod that its kubelet has stopped. Not every kubelet sets the condition too.
 _TERMINATIONS = ("Evicted", "Preempting", "Terminated", "Shutdown", "NodeShutdown", "DeadlineExceeded")
-_WAITING_ERRORS = frozenset(
-    {
-        CRASH_LOOP,
-        "ImagePullBackOff",
-        "ErrImagePull",
-        "ErrImageNeverPull",
-        "InvalidImageName",
-        "CreateContainerConfigError",
-        "CreateContainerError",
-        "RunContainerError",
-    }
-)
 
 
 class PodState(enum.Enum):
@@ -55,7 +40,7 @@ def pod_state(pod: Object) -> PodState:
     state = _PHASES.get(str(status.get("phase")), PodState.WAITING)
     if state in (PodState.WAITING, PodState.RUNNING):
         return state
-    disruption = _disruption(status)
+    disruption = disruption_of(status)
     if disruption.get("reason") in _DELETIONS:
         return PodState.STOPPING
     return PodState.FAILED if disruption or status.get("reason") in _TERMINATIONS else state
@@ -76,22 +61,8 @@ def may_run(pod: Object) -> bool:
 
 def pod_problem(pod: Object) -> Problem | None:
     """What keeps an active pod from running; None if nothing is known to."""
-    if not is_active(pod):
-        return None
-    status = pod.get("status") or {}
-    for container in container_statuses(status):
-        waiting = (container.get("state") or {}).get("waiting") or {}
-        reason = waiting.get("reason")
-        if reason in _WAITING_ERRORS:
-            detail = _last_exit(container) or waiting.get("message") or ""
-            return Problem(reason, f"pod {pod.name}: container {container.get('name')} is in {reason}{_tail(detail)}")
-        if (crash := _crash(pod, container)) is not None:
-            return crash
-    for condition in status.get("conditions") or ():
-        if condition.get("type") == "PodScheduled" and condition.get("status") == "False":
-            reason = condition.get("reason") or "Unschedulable"
-            return Problem(reason, f"pod {pod.name} cannot be scheduled{_tail(condition.get('message') or '')}")
-    return None
+    found = find_problem(pod) if is_active(pod) else None
+    return None if found is None else Problem(*found)
 
 
 def pending_message(pod: Object) -> str:
@@ -121,67 +92,11 @@ def lingering_message(pod: Object) -> str:
     )
 
 
-def failure_message(pod: Object) -> str:
-    """Why a pod has failed, as one sentence."""
-    status = pod.get("status") or {}
-    cause = status if status.get("reason") else _disruption(status) or status
-    parts = [part for part in (cause.get("reason"), cause.get("message")) if part]
-    for container in container_statuses(status):
-        ended = (container.get("state") or {}).get("terminated") or {}
-        if ended.get("exitCode"):
-            parts.append(f"container {container.get('name')} {_exit(ended)}")
-    return f"pod {pod.name} failed{_tail(', '.join(parts))}"
-
-
 def restarts(pod: Object) -> int:
     """How often the containers of a pod have been started again."""
     return sum(int(container.get("restartCount") or 0) for container in container_statuses(pod.get("status") or {}))
 
 
-def _disruption(status: Mapping[str, Any]) -> Mapping[str, Any]:
-    """The condition DisruptionTarget if it is True; empty otherwise."""
-    for condition in status.get("conditions") or ():
-        if condition.get("type") == "DisruptionTarget" and condition.get("status") == "True":
-            return dict(condition)
-    return {}
-
-
-def _crash(pod: Object, container: Mapping[str, Any]) -> Problem | None:
-    """The problem of a container of an active pod that has exited although its work is not done.
-
-    In a crash loop, a kubelet alternates between the states terminated and waiting. Both get the same message.
-    """
-    ended = (container.get("state") or {}).get("terminated")
-    if not ended:
-        return None
-    spec, name = pod.get("spec") or {}, container.get("name")
-    is_init = any(init.get("name") == name for init in spec.get("initContainers") or ())
-    if not ended.get("exitCode") and (is_init or spec.get("restartPolicy") != "Always"):
-        return None
-    if container.get("restartCount"):
-        return Problem(CRASH_LOOP, f"pod {pod.name}: container {name} is in {CRASH_LOOP}: {_exit(ended)}")
-    return Problem("ContainerExited", f"pod {pod.name}: container {name} {_exit(ended)}")
-
-
 def node_name(pod: Object | None) -> str:
     """The node that a pod is bound to; empty if there is none."""
     return "" if pod is None else str((pod.get("spec") or {}).get("nodeName") or "")
-
-
-def container_statuses(status: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """The statuses of the init containers and the containers in the status of a pod."""
-    return [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
-
-
-def _last_exit(container: Mapping[str, Any]) -> str:
-    ended = (container.get("lastState") or {}).get("terminated") or {}
-    return _exit(ended) if ended else ""
-
-
-def _exit(ended: Mapping[str, Any]) -> str:
-    reason = ended.get("reason")
-    return f"exited with code {ended.get('exitCode')}" + (f" ({reason})" if reason and reason != "Error" else "")
-
-
-def _tail(detail: str) -> str:
-    return f": {detail}" if detail else ""

@@ -15,6 +15,7 @@ import msgspec
 from informers import Object, ObjectKey
 from informers.kinds import POD
 from informers.objects.timestamps import unix_time
+from pysedna.pod_problems import failure_message
 from pysedna.sedna.api import Dataset, IncrementalLearningJobSpec, Model, ModelStatus
 from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.claims import NOT_SENT
@@ -25,7 +26,6 @@ from pysedna.sedna.jobs.children.job import RETRIES, Job
 from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,
-    failure_message,
     is_active,
     lingering_message,
     may_run,

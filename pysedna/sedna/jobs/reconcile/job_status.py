@@ -17,12 +17,12 @@ from typing import Any
 from informers import Object
 from informers.kinds import POD
 from informers.objects.timestamps import unix_time
+from pysedna.pod_problems import failure_message
 from pysedna.sedna.edge.reports import is_round
 from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.job import Job, Limits, limits_of
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,
-    failure_message,
     is_active,
     lingering_message,
     pending_message,

@@ -1,0 +1,158 @@
+"""Finds out from its pods why a workload stays unready.
+
+Pods are not cached, because a cluster has too many. They are listed once a workload has stopped making progress, so a
+normal rollout costs no request. A pod can go from one problem to the next without any change of its workload, so the
+list is repeated, less and less often. As in `readiness`, a message has no values that change without progress.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from informers import Client, ForbiddenError, InformersError, LabelSelector, Object
+from informers.objects.timestamps import unix_time
+from pysedna.controller.children.readiness import Readiness
+from pysedna.controller.reconcile.attempt import Attempt
+from pysedna.pod_problems import (
+    CRASH_LOOP,
+    container_statuses,
+    describe_container,
+    failure_message,
+    find_problem,
+    last_exit,
+)
+
+WORKLOADS = {("apps/v1", "Deployment"), ("apps/v1", "StatefulSet"), ("apps/v1", "DaemonSet"), ("batch/v1", "Job")}
+POD, EVENT = ("v1", "Pod"), ("v1", "Event")
+PREFIX = "cause: "
+
+_FIRST_SECONDS, _LONGEST_SECONDS = 15.0, 300.0  # between two searches
+_REQUEST_SECONDS = 5.0
+_LIMIT = 200  # objects in a list; further pages are not read
+_RECOVERY_SECONDS = 600.0  # the kubelet considers a crash loop over when the container has run for this long
+
+
+@dataclass(slots=True)
+class Stall:
+    """A workload that stays in one unready state. `since` and `due`, the time of the next search, are clock times."""
+
+    workload: Object
+    state: Readiness
+    since: float
+    due: float
+    cause: str = ""
+
+
+def follow(last: Stall | None, workload: Object, state: Readiness, reported: str, attempt: Attempt) -> Stall | None:
+    """Return the stall of an unready child, or None if pods cannot explain it. Schedules the next search.
+
+    :param last: what the previous reconcile of the owner got
+    :param reported: the cause that the owner's status has for this child
+    """
+    is_workload = (workload.api_version, workload.kind) in WORKLOADS
+    if not is_workload or workload.deletion_timestamp or _is_healthy_job(workload):
+        return None
+    now, stall = attempt.clock.now(), last
+    if stall is None or (stall.workload.uid, stall.workload.generation) != (workload.uid, workload.generation):
+        # After a restart, check the stored cause at once. Otherwise we would remove it, and add it again later.
+        cause = reported if last is None else ""
+        stall = Stall(workload, state, now, now if cause else now + _FIRST_SECONDS, cause)
+    elif stall.state != state:
+        stall = Stall(workload, state, now, now if stall.cause else now + _FIRST_SECONDS, stall.cause)
+    if stall.due <= now:
+        stall.due = now + min(max(now - stall.since, _FIRST_SECONDS), _LONGEST_SECONDS)
+        try:
+            stall.cause = _search(workload, attempt.client_for(_REQUEST_SECONDS))
+            if workload.kind == "Job" and state.state == "Failed":
+                stall.due = math.inf  # its pods no longer change
+        except InformersError as error:
+            attempt.log.debug("cannot find out why %s %s is not ready: %s", workload.kind, workload.name, error)
+            if isinstance(error, ForbiddenError):
+                stall.cause = ""
+    attempt.resync_within = stall.due - now
+    return stall
+
+
+def _is_healthy_job(workload: Object) -> bool:
+    """Whether it is a Job that is suspended, or whose pods all run. Its status changes when that ends."""
+    status = workload.get("status") or {}
+    return bool(workload["spec"].get("suspend")) or 0 < status.get("active", 0) <= status.get("ready", 0)
+
+
+def _search(workload: Object, client: Client) -> str:
+    selector = LabelSelector.from_dict(workload["spec"].get("selector"))
+    listed = client.resource(POD).list(
+        namespace=workload.namespace, label_selector=selector, limit=_LIMIT, timeout=_REQUEST_SECONDS
+    )
+    if not (pods := _suspects(workload, [*listed])):
+        # A Deployment reports pods that cannot be created in its status. The other kinds only record an event.
+        refusal = "" if workload.kind == "Deployment" else _event_message(workload, "FailedCreate", client)
+        # Drop the beginning of the message, which has a new random name at each attempt.
+        return refusal and f"a pod cannot be created: {re.sub(r'^.*? is (forbidden|invalid): ', '', refusal)}"
+    if problem := next(filter(None, map(_problem, pods)), ""):
+        return problem
+    for container in container_statuses(pods[0]["status"]):
+        if "running" in (container.get("state") or ()) and not container.get("ready"):
+            return f"{describe_container(pods[0], container)} is running, but not ready"
+    if pods[0]["status"].get("phase") == "Running":
+        return f"pod {pods[0].name} is running, but not ready"
+    mount = _event_message(pods[0], "FailedMount", client)  # such as a volume whose Secret is missing
+    return f"pod {pods[0].name} has not started{': ' if mount else ''}{mount}"
+
+
+def _suspects(workload: Object, pods: Sequence[Object]) -> list[Object]:
+    """Return the unready pods of a workload: only those of the new revision if there are any, and the oldest first."""
+    own = [pod for pod in pods if _belongs(pod, workload) and not pod.deletion_timestamp]
+    own.sort(key=lambda pod: (pod.creation_timestamp or "", pod.name))
+    # A StatefulSet names its new revision in a field, and a Deployment in a message. Otherwise, go by the latest pod.
+    status = workload.get("status") or {}
+    names = str([status.get("updateRevision"), status.get("conditions")])
+    newest = [revision for revision in map(_revision, own) if revision and revision in names] or [*map(_revision, own)]
+    unready = [pod for pod in own if _is_unready(pod)]
+    if workload.kind != "Job":  # an evicted pod stays after it has been replaced
+        unready = [pod for pod in unready if pod["status"].get("phase") != "Failed"]
+    return [pod for pod in unready if _revision(pod) == newest[-1]] or unready
+
+
+def _belongs(pod: Object, workload: Object) -> bool:
+    if (owner := pod.controller) is not None and (owner.kind, workload.kind) == ("ReplicaSet", "Deployment"):
+        return owner.name == f"{workload.name}-{_revision(pod)}"
+    return owner is not None and owner.uid == workload.uid
+
+
+def _revision(pod: Object) -> str:
+    return str(pod.labels.get("pod-template-hash") or pod.labels.get("controller-revision-hash", ""))
+
+
+def _is_unready(pod: Object) -> bool:
+    status = pod.get("status") or {}
+    is_ready = any((each["type"], each["status"]) == ("Ready", "True") for each in status.get("conditions") or ())
+    return bool(status) and not is_ready and status.get("phase") != "Succeeded"
+
+
+def _problem(pod: Object) -> str:
+    if pod["status"].get("phase") == "Failed":
+        return failure_message(pod)
+    if problem := find_problem(pod, brief=True):
+        return problem[1]
+    # Between two crashes a container runs for a moment. That must not change the message.
+    for container in container_statuses(pod["status"]):
+        started = unix_time(((container.get("state") or {}).get("running") or {}).get("startedAt"), -math.inf)
+        is_recent = time.time() - started < _RECOVERY_SECONDS
+        if is_recent and not container.get("ready") and (ended := last_exit(container)):
+            return f"{describe_container(pod, container)} is in {CRASH_LOOP}: {ended}"
+    return ""
+
+
+def _event_message(obj: Object, reason: str, client: Client) -> str:
+    """Return the message of the latest event of `obj` with this reason. A repetition does not count as later."""
+    fields = f"involvedObject.uid={obj.uid},reason={reason}"
+    events = client.resource(EVENT).list(
+        namespace=obj.namespace, field_selector=fields, limit=_LIMIT, timeout=_REQUEST_SECONDS
+    )
+    latest = max(events, key=lambda event: (event.creation_timestamp or "", event.name), default=None)
+    return "" if latest is None else str(latest.get("message", ""))
