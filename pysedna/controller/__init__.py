@@ -7,6 +7,7 @@ only one replica act at a time. `Manager.controller` is the level below, whose f
 
 from informers.objects.timestamps import rfc3339
 from leaderelection import NotLeading
+from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.readiness import Readiness, readiness
 from pysedna.controller.children.result import Child, Children
 from pysedna.controller.children.retries import FailedWrite
@@ -129,5 +130,6 @@ __all__ = [
     "rfc3339",
     "rule",
     "set_condition",
+    "is_paused",
     "set_controller_reference",
 ]

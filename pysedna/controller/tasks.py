@@ -17,6 +17,7 @@ from typing import Any
 from informers import Client, Object, ObjectKey
 from informers.errors import describe_exception
 from informers.objects.models import from_object
+from pysedna.controller.children.pause import is_paused
 from pysedna.controller.context import Context
 from pysedna.controller.errors import TemporaryError
 from pysedna.controller.reconcile.attempt import Attempt
@@ -108,7 +109,7 @@ class ObjectTasks:
     def __call__(self, key: ObjectKey, attempt: Attempt) -> Result | None:
         """Start, stop or restart the task of a key. A new one starts only when the one before has ended."""
         obj, now = self._cache.informer.lister.get(key), attempt.clock.now()
-        wanted = None if obj is None or obj.deletion_timestamp else obj
+        wanted = None if obj is None or obj.deletion_timestamp or is_paused(obj) else obj
         failures = 0
         if (task := self._tasks.get(key)) is not None:
             is_outdated = wanted is None or self._has_changed(task.cached, wanted)

@@ -17,6 +17,7 @@ Invariants:
 - Every write of a child has a precondition: the version that it was planned for, or that the child does not exist. A
   stale cache can cause a conflict, but cannot make us overwrite or delete another owner's object.
 - An unchanged manifest is not applied again, unless another client has changed or removed one of our fields.
+- A paused child is not deleted, and its content is not written, see `pause`.
 - Nothing is pruned until the reconcile has listed all desired children.
 - A child is pruned only if its marks name this owner's uid, or if it is handed over to a reconciler that adopts.
 - Ownership and the digest of the last manifest are stored in the child, so they survive a restart. See `memory` for

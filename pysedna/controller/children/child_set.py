@@ -16,6 +16,7 @@ from pysedna.controller.children.desired import Address, Desired, addresses, des
 from pysedna.controller.children.marks import ChildId, Owner, Relation
 from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.order import CRD, Wave, defined_kind, wave_of, waves
+from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.pruner import Pruner
 from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.result import Child, Children, Outcome, first_unready
@@ -65,6 +66,11 @@ class ChildSet:
         self._hand_out(children)
         self._listed.setdefault((kind[0].rpartition("/")[0], kind[1]), set()).update(child.uid for child in children)
         return sorted(children, key=lambda child: child.key)
+
+    def paused(self) -> list[ChildId]:
+        """Return the children that are paused, whether they are desired or not."""
+        paused = [child for child in self._engine.kinds.stored(self.owner) if is_paused(child.obj)]
+        return sorted(child.id for child in paused if marks.relation(child.obj, self.owner) in marks.LISTED)
 
     def apply(self, stages: Sequence[Iterable[Child]], *, prune: bool, check: bool = True) -> Children:
         """See `Context.apply_children`."""
@@ -213,6 +219,8 @@ class ChildSet:
                 self._failed_writes.append(failed_write)
         for child in stage:
             outcome = self.outcomes[child.id]
+            if outcome.stored is not None and plan.is_held_back(self.owner, child, outcome.stored):
+                outcome.waiting = "it is paused, so its manifest has not been applied"
             if outcome.error is not None or outcome.waiting:
                 outcome.stored = self._if_listed(outcome.stored)
             elif outcome.stored is None:

@@ -26,7 +26,8 @@ DIGEST = "pysedna.io/digest"
 PARTS = "pysedna.io/part-digests"  # see `changes`
 COMPLETED = "completed.pysedna.io/"  # and the name of a reconciler: an annotation of the owner, see `jobs`
 PROPAGATION = "pysedna.io/deletion"  # an annotation of the owner, see `propagation`
-_MARKS = (CONTROLLER, OWNER, OWNER_UID, WRITTEN_FOR, DIGEST, PARTS, PROPAGATION)
+PAUSED = "pysedna.io/paused"  # set by users, see `pause`. It counts as a mark so that it is never copied to a child
+_MARKS = (CONTROLLER, OWNER, OWNER_UID, WRITTEN_FOR, DIGEST, PARTS, PROPAGATION, PAUSED)
 _IN_MESSAGE = 5  # children
 
 

@@ -15,8 +15,10 @@ from informers.objects.models import kind_of
 from pysedna.controller.children import marks
 from pysedna.controller.children.marks import Owner
 from pysedna.controller.children.order import CRD
+from pysedna.controller.children.pause import pause_changed
 from pysedna.controller.children.retention import Stored
 from pysedna.controller.reconcile.caches import Cache
+from pysedna.controller.reconcile.predicates import all_of, any_of
 from pysedna.controller.reconcile.watches import Owns, Watch
 from pysedna.kinds import TRAITS
 
@@ -91,7 +93,8 @@ class OwnedKinds:
     def _watch(self, child: Owns) -> Watch:
         selectors = ["" if self._adopt else f"{marks.CONTROLLER}={self._reconciler}", str(child.labels or "")]
         options = child.keywords() | {"labels": ",".join(filter(None, selectors)) or None, "managed_fields": True}
-        return Watch(child.kind, self._owner_keys, child.predicates, **options)
+        predicates = [any_of(pause_changed, all_of(*child.predicates))] if child.predicates else []
+        return Watch(child.kind, self._owner_keys, predicates, **options)
 
     def _owner_keys(self, child: Object) -> list[ObjectKey]:
         keys = [key] if (key := marks.owner_key(child)) else []

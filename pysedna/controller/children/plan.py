@@ -18,6 +18,7 @@ from informers.objects.views import Json
 from pysedna.controller.children import changes, fields, jobs, marks
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.marks import Owner, Relation
+from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.replacement import STATEFUL_SET, replacement
 from pysedna.controller.children.retention import KEEP_ANNOTATIONS, Retention, retention
 from pysedna.controller.errors import OwnershipConflict, TemporaryError
@@ -78,12 +79,28 @@ def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write |
         raise OwnershipConflict(marks.explain_foreign_child(stored, owner))
     if stored.deletion_timestamp is not None:
         return None
+    if is_paused(stored):
+        # A child that is marked to be kept must still lose its reference, or the garbage collector would delete it.
+        return release(owner, stored) if _retention(desired, stored) is Retention.KEEP else None
     mark = _mark(owner, desired, stored, relation)
     if write := _edit(desired, mark) or mark:
         return write
     if desired.owns.update and not desired.read and (write := _update(owner, desired, stored)):
         return write
     return _release_ttl(owner, desired, stored) if desired.id[:2] == jobs.JOB else None
+
+
+def is_held_back(owner: Owner, desired: Desired, stored: Object) -> bool:
+    """Whether `stored` is paused, and lacks a change that the reconcile asks for. A repair by hand is no such lack."""
+    if not is_paused(stored):
+        return False
+    if desired.edit or marks.relation(stored, owner) is not Relation.OWN:
+        return True
+    if desired.read or not desired.owns.update:
+        return False
+    # The digest of a Secret leaves out its values, so we cannot tell a repair from a new value. Assume a new one.
+    has_other_values = desired.id[:2] == ("", "Secret") and not _has_values(stored.to_dict(), desired.manifest)
+    return has_other_values or stored.annotations.get(marks.DIGEST) != desired.digest
 
 
 def after_rejection(owner: Owner, desired: Desired, stored: Object, write: Write, error: ApiError) -> Write | None:

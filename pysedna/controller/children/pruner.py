@@ -10,6 +10,7 @@ from informers import ApiError, Object, Resource
 from pysedna.controller.children import fields, marks, plan, propagation, retention
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.order import CRD, defined_kind
+from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.propagation import Policy
 from pysedna.controller.children.result import Outcome
@@ -116,7 +117,12 @@ class Pruner:
                 f"kept {marks.name_some(kept)}: the operator cannot tell whether the object was deleted with "
                 "--cascade=orphan. If they and their data are no longer needed, delete them by hand",
             )
-        self._delete([child for child in to_delete if not self.is_orphaned(child)], children, _OWNER_DELETED)
+        to_delete = [child for child in to_delete if not self.is_orphaned(child)]
+        # Without its owner, a paused child would never be deleted. The others wait too: one may be its Namespace.
+        if paused := [child.id for child in to_delete if is_paused(child.obj)]:
+            self.waits_for = min(paused)
+        else:
+            self._delete(to_delete, children, _OWNER_DELETED)
 
     def delete_late_children(self) -> None:
         """Delete the children that were created after their owner was finalized, by a write that had timed out."""
@@ -187,11 +193,11 @@ class Pruner:
             raise errors[0]
 
     def _deletion(self, child: Stored, cause: str, current: Object) -> Write | None:
-        """Return the deletion of `current`, unless it has been kept, handed over or orphaned since we selected it."""
+        """Return the deletion of `current`, unless it has since been kept, paused, handed over or orphaned."""
         owner = self._writer.owner
         if current.deletion_timestamp is not None or not retention.is_deletable(current, owner):
             return None
-        if Stored(current, child.owns).retention is not child.retention:
+        if Stored(current, child.owns).retention is not child.retention or is_paused(current):
             return None
         if owner.can_be_referenced(current.namespace) and not owner.is_referenced_by(current):
             if owner.is_deleted:

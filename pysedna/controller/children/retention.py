@@ -13,6 +13,7 @@ from pysedna.controller.children import marks
 from pysedna.controller.children.desired import Desired, addresses, references
 from pysedna.controller.children.marks import ChildId, Owner, Relation
 from pysedna.controller.children.order import CRD, Wave, defined_kind, is_custom_group, wave_of, waves
+from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.result import Outcome
 from pysedna.controller.reconcile.watches import Owns
 
@@ -102,7 +103,7 @@ def prunable(owner: Owner, surplus: Iterable[Stored], others: Iterable[Stored]) 
     """
     delete, left = [], []
     for child in surplus:
-        if is_deletable(child.obj, owner) and child.retention is Retention.PRUNE:
+        if is_deletable(child.obj, owner) and child.retention is Retention.PRUNE and not is_paused(child.obj):
             delete.append(child)
         elif child.obj.deletion_timestamp is None and (
             is_deletable(child.obj, owner) or marks.relation(child.obj, owner) is Relation.RESTORED

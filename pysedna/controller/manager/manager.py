@@ -106,6 +106,7 @@ class ReconcilerOptions(WorkerOptions, total=False):
     former_finalizers: Sequence[str]
     report_status: bool
     forget: Callable[[ObjectKey], None] | None
+    while_paused: Callable[[Any, Context], ReconcileResult] | None
     watches: Sequence[Watch]
     predicates: Sequence[Predicate]
     cache: CacheOptions | None
@@ -283,6 +284,7 @@ class Manager:
         former_finalizers: Sequence[str] = (),
         report_status: bool = True,
         forget: Callable[[ObjectKey], None] | None = None,
+        while_paused: Callable[[Any, Context], ReconcileResult] | None = None,
         watches: Sequence[Watch] = (),
         predicates: Sequence[Predicate] = (),
         cache: CacheOptions | None = None,
@@ -309,6 +311,8 @@ class Manager:
         :param report_status: False adds nothing to the status, if it belongs to another program or has its own rules
         :param forget: called instead of `reconcile` with the key of an object that is gone or has left the shard, to
             drop what this process holds for it. It needs no finalizer, and may be called for a key that never existed
+        :param while_paused: called instead of `reconcile` while the object `is_paused`, to say so in a status that has
+            its own rules. It should change nothing else
         :param watches: as for `controller`
         :param predicates: as for `controller`
         :param cache: as for `controller`
@@ -323,13 +327,19 @@ class Manager:
         cleanup = finalize and reconcile_function(finalize, "finalize", "object")
         name = name or default_name(kind, self.name)
         options["workers"] = _workers(options.get("workers"), function)
-        spec = ReconcilerSpec(name, kind, function, cleanup, owned, adopt, former_finalizers, report_status, forget)
+        paused = while_paused and reconcile_function(while_paused, "while_paused", "object")
+        spec = ReconcilerSpec(
+            name, kind, function, cleanup, owned, adopt, former_finalizers, report_status, forget, paused
+        )
         with self._adding(name, watches, options):
             handler = ObjectReconciler(
                 spec, own, cache_of=self._cache, clock=self._clock, verdicts=self._verdicts, shard=shard
             )
             controller = self._add_controller(name, handler, [*handler.watches, *watches], owned, options)
             handler.attach(controller)
+        # A standby has the same objects in its cache. It reports 0, so that the sum over all replicas is right.
+        is_active = self.is_leader if options.get("needs_leadership", True) else lambda: True
+        self._metrics.register_paused(name, lambda: handler.count_paused() if is_active() else 0)
         self._permits.append(partial(spec.permits, own))
         return controller
 
@@ -392,9 +402,9 @@ class Manager:
     ) -> None:
         """Keep ``function(obj, context)`` running for each object, on the leader only, like a daemon of kopf.
 
-        It is stopped when the object is being deleted or leaves the shard, and when the manager stops or loses the
-        lease. That needs no finalizer. After a change outside the metadata and the status, it is stopped and started
-        again. An `async` function is cancelled; a plain one has a thread, and must return when `context.stop` is set.
+        It is stopped when the object is paused, is being deleted or leaves the shard, and when the manager stops or
+        loses the lease. That needs no finalizer. After a change outside the metadata and the status, it is restarted.
+        An `async` function is cancelled; a plain one has a thread, and must return when `context.stop` is set.
 
         After an exception it starts again in 1 s, 2 s and so on up to five minutes, or after the delay of a
         `TemporaryError`. If it returns or raises `TerminalError`, it waits for such a change or a new leader.

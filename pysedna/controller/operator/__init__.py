@@ -11,6 +11,8 @@
 For an object that is being deleted and has our finalizer, `finalize` is called instead. When it has finished, we delete
 the children that cannot be left to the garbage collector, and remove the finalizer.
 
+For a paused object, none of this happens: `Run.pause` only reports the pause.
+
 Invariants:
 
 - The work queue gives a key to one worker at a time, and only that reconcile uses the object's `record.Record`.

@@ -13,9 +13,10 @@ from collections.abc import Callable, Container, Sequence
 
 from cachetools import TTLCache
 
-from informers import Event, Object, ObjectKey, Reason
+from informers import Event, EventType, Object, ObjectKey, Reason
 from informers.objects.views import Json
 from pysedna.controller.children import marks, propagation
+from pysedna.controller.children.pause import pause_changed
 from pysedna.controller.children.propagation import FOREGROUND, ORPHAN, Policy
 from pysedna.controller.operator import status
 from pysedna.controller.operator.spec import ReconcilerSpec
@@ -62,6 +63,10 @@ class ObjectEvents:
         old, new = event.old, event.new
         if new is None:
             return True  # whatever the user's predicates say: the reconcile drops the object's record
+        if pause_changed(event):
+            # Predicates that filter updates must not hide this one. Those that exclude the whole object still count.
+            added = Event(EventType.ADD, None, new, event.reason)
+            return new.key in self._reconciled or all(predicate(added) for predicate in self._predicates)
         # Ignore the event of our own status or finalizer write. It would reconcile again at once and cut short
         # `requeue_after`. If a webhook has changed more in the same request, we do have to reconcile.
         if old is not None and self._versions.absorb(old, new) and _user_part(old) == _user_part(new):

@@ -15,6 +15,7 @@ from cachetools import TTLCache
 from informers import Object, ObjectKey
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.owned import OwnedKinds
+from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.writer import Engine
 from pysedna.controller.operator import status
 from pysedna.controller.operator.object_events import ObjectEvents
@@ -34,6 +35,7 @@ from workqueue import Clock
 
 # How long a request that timed out may still take effect. The server gives up after 60 seconds.
 _LATE_SECONDS = 300.0
+_PAUSED = "paused"  # the only value in the index of the paused objects
 _LOADING = Result(requeue_after=0.1)
 
 
@@ -58,6 +60,8 @@ class ObjectReconciler:
     ) -> None:
         self.spec, self.owns = spec, spec.owns
         self._cache, self._shard = cache_of(own), shard
+        self._paused_index = f"{_PAUSED}-{spec.name}"
+        self._cache.informer.add_index(self._paused_index, lambda obj: [_PAUSED] if is_paused(obj) else [])
         kinds = OwnedKinds(spec.name, spec.owns, self._cache, adopt=bool(spec.adopt), cache_of=cache_of)
         fields = status.REPORTED_FIELDS if spec.reports_status else ()
         engine = Engine(spec.name, spec.adopt, kinds, shard)
@@ -82,6 +86,10 @@ class ObjectReconciler:
         """Do not explain unready workloads by their pods. For simulations."""
         self._shared = replace(self._shared, finds_causes=False)
 
+    def count_paused(self) -> int:
+        """Return how many of the cached objects are paused. Thread-safe."""
+        return len(self._cache.by_index(self._paused_index, _PAUSED))
+
     def __call__(self, key: ObjectKey, attempt: Attempt) -> Result | None:
         """Reconcile the object with this key, if it exists."""
         obj = self._read(key, attempt)
@@ -92,9 +100,18 @@ class ObjectReconciler:
                 self.spec.forget(key)
             return None
         record = self._records.get(key) or self._records.setdefault(key, Record(obj, self._clock))
+        if obj.deletion_timestamp is not None:
+            if self.spec.finalizers.isdisjoint(obj.finalizers):
+                return None
+            # The cache shows a deletion before its event is delivered, and only the event may tell us whether to orphan
+            # the children. Wait for it, and for the caches of the children, or we could miss some.
+            if obj.uid not in self._events.deletions or self._shared.engine.kinds.is_loading():
+                return _LOADING
+        if is_paused(obj):
+            return Run(self._shared, obj, record, attempt).pause(self._events.deletions.get(obj.uid))
         if obj.deletion_timestamp is None:
             return Run(self._shared, obj, record, attempt).reconcile()
-        return None if self.spec.finalizers.isdisjoint(obj.finalizers) else self._finalize(obj, record, attempt)
+        return self._finalize(obj, record, attempt)
 
     def _read(self, key: ObjectKey, attempt: Attempt) -> Object | None:
         cache = self._cache
@@ -111,10 +128,6 @@ class ObjectReconciler:
             self._shared.engine.own_versions.forget(key)
 
     def _finalize(self, obj: Object, record: Record, attempt: Attempt) -> Result | None:
-        # The cache shows a deletion before its event is delivered, and only the event may tell us whether to orphan the
-        # children. Wait for it, and for the caches of the children, or we could miss some.
-        if obj.uid not in self._events.deletions or self._shared.engine.kinds.is_loading():
-            return _LOADING
         run = Run(self._shared, obj, record, attempt)
         try:
             return run.finalize(self._events.deletions.get(obj.uid))

@@ -8,7 +8,7 @@ from informers import Object
 from pysedna.controller.children.causes import Stall
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.memory import Memory
-from pysedna.controller.operator.status import verdict_of
+from pysedna.controller.operator.status import Verdict, verdict_of
 from pysedna.controller.operator.status_writer import Change, status_of
 from workqueue import Clock
 
@@ -26,5 +26,7 @@ class Record(Memory):
         """What the function has changed in the status, if the server could not store that."""
         self.left: Sequence[ChildId] = ()
         """The remaining children that we have already warned about."""
+        self.pause: Verdict | None = self.verdict
+        """The pause that has already been recorded as an event, if this is one."""
         self.status_error: type[Exception] | None = None
         """The logged reason why the status cannot be written."""

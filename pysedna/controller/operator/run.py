@@ -6,7 +6,7 @@ import inspect
 import logging
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Literal
 
 from informers import AlreadyExistsError, Client, ConflictError, ForbiddenError, InformersError, Object, Resource
 from informers.errors import RequestError, describe_exception
@@ -79,6 +79,24 @@ class Run:
         """Clean up after an object that is being deleted, and release it. `seen` is what its events have proved."""
         return self._reported(lambda: self._finalize(seen))
 
+    def pause(self, seen: Policy | None) -> Result | None:
+        """Report that the object is paused, and leave it and its children alone. `seen` is as for `finalize`."""
+        verdict, result = status.ON_HOLD, None
+        if self._children.owner.is_deleted:
+            verdict = status.DELETION_ON_HOLD
+            # The pause may outlast this process, and with it the evidence of how the object was deleted. Record that.
+            self.pruner.find_policy(seen)
+        elif self._spec.while_paused is not None:
+            result = self._call(self._spec.while_paused)
+        if verdict != self._record.pause:
+            severity: Literal["Normal", "Warning"] = "Normal" if verdict == status.ON_HOLD else "Warning"
+            self._attempt.recorder.event(self._draft.obj, severity, *verdict)
+            self._record.pause = verdict
+        # All reconcilers of the object come to the same verdict, so there is nothing to combine.
+        report = Report(self._spec.name, verdict if self._spec.reports_status else None)
+        self._store(self._current_draft(), self._change(), lambda: report, self._attempt.client)
+        return result
+
     def _reconcile(self) -> Result | None:
         self._update_finalizers()
         if self._children.owner.is_deleted:
@@ -102,6 +120,8 @@ class Run:
         self.pruner.finalize(outcomes)
         if self.pruner.waits_for is not None:
             waiting = Readiness("InProgress", "it has to be gone before the other children are deleted")
+            if self.pruner.waits_for in self._children.paused():
+                waiting = Readiness("InProgress", "it is paused, so the deletion waits")
             self._write_status(status.not_ready(self.pruner.waits_for, waiting))
             return self._with_delays(None)
         if (change := self._change()).old != change.new:
@@ -243,7 +263,9 @@ class Run:
             combined = self._shared.verdicts.combine(draft.current, name, verdict)
             has_failed = verdict is not None and verdict.is_failure
             sets_ready = not has_failed and self._sets_ready()
-            return Report(name, None if sets_ready else combined, left)
+            # Finalizing may have failed because a cache of children cannot be read. Do not fail on that again.
+            paused = None if has_failed and self._children.owner.is_deleted else self._children.paused()
+            return Report(name, None if sets_ready else combined, left, paused)
 
         if left is not None:
             self._warn_of_remaining_children(left)
@@ -275,6 +297,7 @@ class Run:
         self._record.left = left
 
     def _reported(self, step: Callable[[], Result | None]) -> Result | None:
+        self._record.pause = None
         try:
             return step()
         except Exception as error:

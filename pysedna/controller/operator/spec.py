@@ -48,6 +48,7 @@ class ReconcilerSpec:
     former_finalizers: Sequence[str]
     report_status: bool
     forget: Callable[[ObjectKey], None] | None = None
+    while_paused: Function | None = None
 
     def __post_init__(self) -> None:
         if not _NAME.fullmatch(self.name):

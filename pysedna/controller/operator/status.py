@@ -1,4 +1,4 @@
-"""What the library adds to a status: observedGeneration, the dates of conditions, and two conditions. Pure."""
+"""What the library adds to a status: observedGeneration, the dates of conditions, and three conditions. Pure."""
 
 from __future__ import annotations
 
@@ -7,22 +7,23 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from informers.objects.views import Json
-from pysedna.controller.children.marks import ChildId, name_some
+from pysedna.controller.children.marks import PAUSED, ChildId, name_some
 from pysedna.controller.children.readiness import Readiness
 
-READY, CHILDREN_LEFT = "Ready", "ChildrenLeft"
+READY, CHILDREN_LEFT, CHILDREN_PAUSED = "Ready", "ChildrenLeft", "ChildrenPaused"
 RECONCILE_FAILED, FINALIZE_FAILED, DECODE_FAILED = _FAILURES = ("ReconcileFailed", "FinalizeFailed", "DecodeFailed")
 _CHILD_FAILED, _CHILD_NOT_READY, _CHILDREN_READY = "ChildFailed", "ChildNotReady", "ChildrenReady"
-_FINALIZING, _NOT_APPLIED = "Finalizing", "NotApplied"
-_REASONS = (*_FAILURES, _CHILD_FAILED, _CHILD_NOT_READY, _FINALIZING, _NOT_APPLIED, _CHILDREN_READY)  # the worst first
+_FINALIZING, _NOT_APPLIED, _PAUSED = "Finalizing", "NotApplied", "Paused"
+# The worst reason comes first.
+_REASONS = (_PAUSED, *_FAILURES, _CHILD_FAILED, _CHILD_NOT_READY, _FINALIZING, _NOT_APPLIED, _CHILDREN_READY)
 CONDITIONS, GENERATION, CONDITION_GENERATION = "conditions", "observedGeneration", "conditions.observedGeneration"
-VERDICTS = "its own conditions"  # Ready and ChildrenLeft, as opposed to the dates of the others
+VERDICTS = "its own conditions"  # the three above, as opposed to the dates of the others
 REPORTED_FIELDS = frozenset({CONDITIONS, GENERATION, CONDITION_GENERATION, VERDICTS})
 MESSAGE_LIMIT = 1024
 
 
 class Verdict(NamedTuple):
-    """The library's reason and message for the condition Ready."""
+    """The library's reason and message for a condition, usually Ready."""
 
     reason: str
     message: str = ""
@@ -41,6 +42,8 @@ class Verdict(NamedTuple):
 ALL_READY = Verdict(_CHILDREN_READY)
 NOT_APPLIED = Verdict(_NOT_APPLIED, "the operator is waiting, and has not applied all resources of this object")
 FINALIZING = Verdict(_FINALIZING, "the operator is cleaning up before this object is deleted")
+ON_HOLD = Verdict(_PAUSED, f"nothing is checked or changed until the annotation {PAUSED} is removed")
+DELETION_ON_HOLD = Verdict(_PAUSED, f"the deletion waits until the annotation {PAUSED} is removed")
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,11 +52,13 @@ class Report:
 
     :param ready: None leaves the condition as it is, unless it reports an earlier failure
     :param left: the children that are no longer desired but stay; None if that is not known
+    :param paused: the children that are paused; None if that is not known
     """
 
     reconciler: str
     ready: Verdict | None = None
     left: Sequence[ChildId] | None = None
+    paused: Sequence[ChildId] | None = None
 
 
 def not_ready(child: ChildId, state: Readiness) -> Verdict:
@@ -81,7 +86,10 @@ def with_report(
     """
     # Without room for Ready, the old observedGeneration is the only sign that the children have not been applied.
     is_silent = report is not None and report.ready == NOT_APPLIED and not {CONDITIONS, VERDICTS} <= {*fields}
-    result = status | ({GENERATION: generation} if GENERATION in fields and not is_silent else {})
+    # A pause applies no edit. If the object was created paused, write 0: kstatus takes a missing field for success.
+    is_paused = report is not None and report.ready in (ON_HOLD, DELETION_ON_HOLD)
+    observed = stored.get(GENERATION, 0) if is_paused else generation
+    result = status | ({GENERATION: observed} if GENERATION in fields and not is_silent else {})
     conditions, previous = _conditions(status), _conditions(stored)
     if CONDITIONS not in fields or conditions is None:
         return result
@@ -90,13 +98,13 @@ def with_report(
     # We cannot report on this object. Remove the conditions that we wrote earlier, or they would stay forever.
     if report is not None and (is_history or VERDICTS not in fields):
         conditions = [each for each in conditions if not (each["type"] == READY and is_ours(each))]
-        conditions, report = _with_left(conditions, Report(report.reconciler, left=())), None
+        conditions, report = _with_children(conditions, Report(report.reconciler, left=(), paused=())), None
     if is_history:
         dated = [each if each in (previous or ()) else _dated(each, {}, stamp, now) for each in conditions]
     else:
         last = {condition["type"]: condition for condition in previous or ()}
         if report is not None:
-            conditions = _with_left(_with_ready(conditions, last.get(READY), report.ready), report)
+            conditions = _with_children(_with_ready(conditions, last.get(READY), report.ready), report)
         dated = [_dated(condition, last.get(condition["type"], {}), stamp, now) for condition in conditions]
     return result | {CONDITIONS: dated} if dated or CONDITIONS in status else result
 
@@ -145,26 +153,37 @@ def _conditions(status: Json) -> list[Json] | None:
 
 def _with_ready(conditions: list[Json], stored: Json | None, verdict: Verdict | None) -> list[Json]:
     if verdict is not None:
-        value = "Unknown" if verdict == NOT_APPLIED else str(verdict == ALL_READY)
+        value = "Unknown" if verdict.reason in (_NOT_APPLIED, _PAUSED) else str(verdict == ALL_READY)
         return _with(conditions, {"type": READY, "status": value, **verdict._asdict()})
-    # We have no verdict, so this reconcile has not failed. Remove our report of an earlier failure.
-    return [condition for condition in conditions if condition != stored or condition.get("reason") not in _FAILURES]
+    # We have no verdict, so this reconcile has not failed. Remove our report of an earlier failure or pause.
+    return [each for each in conditions if each != stored or each.get("reason") not in (*_FAILURES, _PAUSED)]
 
 
-def _with_left(conditions: list[Json], report: Report) -> list[Json]:
-    """Set or remove ChildrenLeft.
+def _with_children(conditions: list[Json], report: Report) -> list[Json]:
+    """Set or remove the conditions that name children."""
+    if report.left is not None:
+        message = describe_left(report.left) if report.left else ""
+        conditions = _with_signed(conditions, CHILDREN_LEFT, Verdict("NoLongerDesired", message), report.reconciler)
+    if report.paused is not None:
+        message = f"not changed or deleted because of {PAUSED}: {name_some(report.paused)}" if report.paused else ""
+        conditions = _with_signed(conditions, CHILDREN_PAUSED, Verdict(_PAUSED, message), report.reconciler)
+    return conditions
+
+
+def _with_signed(conditions: list[Json], name: str, verdict: Verdict, reconciler: str) -> list[Json]:
+    """Set a condition, or remove it if there is no message.
 
     Several reconcilers may share the object. The message ends with the name of the one that wrote it, and the others
     leave it alone.
     """
-    signature = f" ({report.reconciler})"
-    present = next((condition for condition in conditions if condition["type"] == CHILDREN_LEFT), None)
-    if report.left is None or (present is not None and not str(present.get("message")).endswith(signature)):
+    signature = f" ({reconciler})"
+    present = next((condition for condition in conditions if condition["type"] == name), None)
+    if present is not None and not str(present.get("message")).endswith(signature):
         return conditions
-    if not report.left:
+    if not verdict.message:
         return [condition for condition in conditions if condition is not present]
-    message = describe_left(report.left) + signature
-    return _with(conditions, {"type": CHILDREN_LEFT, "status": "True", "reason": "NoLongerDesired", "message": message})
+    message = verdict.message + signature
+    return _with(conditions, {"type": name, "status": "True", "reason": verdict.reason, "message": message})
 
 
 def _with(conditions: list[Json], new: Json) -> list[Json]:

@@ -107,7 +107,7 @@ class StatusWriter:
     def _write_without_verdicts(
         self, resource: Resource, draft: Draft, change: Change, report: Reporter | None, error: InvalidError
     ) -> bool:
-        """Retry without Ready and ChildrenLeft, but still date the function's conditions. Return whether it worked."""
+        """Retry without our own conditions, but still date those of the function. Return whether it worked."""
         if report is None or status.CONDITIONS not in _refused(error):
             return False
         try:

@@ -57,6 +57,16 @@ class ControllerMetrics:
         self._active = Gauge(
             f"{_PREFIX}_active_workers", "Number of workers that are reconciling", label, registry=registry
         )
+        self._paused = Gauge(
+            "pysedna_paused_objects",
+            "Number of objects with the annotation pysedna.io/paused",
+            label,
+            registry=registry,
+        )
+
+    def register_paused(self, controller: str, count: Callable[[], int]) -> None:
+        """Export how many objects of a reconciler are paused. `count` is called for each scrape."""
+        self._paused.labels(controller).set_function(count)
 
     def register(self, controller: str, workers: int, active: Callable[[], int]) -> Observe:
         """Export the metrics of a controller, starting at 0. `active` returns how many workers are reconciling."""

@@ -1,0 +1,21 @@
+"""The annotation that keeps a reconciler away from an object or from one of its children. Pure."""
+
+from __future__ import annotations
+
+from informers import Event, Object
+from pysedna.controller.children.marks import PAUSED
+
+
+def is_paused(obj: Object) -> bool:
+    """Return whether an object has the annotation ``pysedna.io/paused``, with any value but "false".
+
+    `Manager.reconciler` and `Manager.task` check this. A function of `Manager.controller` has to call it.
+
+    :param obj: as a lister or a client returns it
+    """
+    return obj.annotations.get(PAUSED, "false").lower() != "false"
+
+
+def pause_changed(event: Event) -> bool:
+    """Whether an update pauses or releases its object. That changes no generation, so predicates often drop it."""
+    return event.old is not None and event.new is not None and is_paused(event.old) != is_paused(event.new)
