@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from informers.objects.timestamps import unix_time
+from pysedna.sedna.jobs.reconcile.conditions import PAUSE
 from pysedna.sedna.status.refusals import shared_causes
 from pysedna.sedna.status.snapshot import ENDED, TERMINATING, Condition, Finding, Job, Node, Worker
 
@@ -44,6 +45,8 @@ def causes(job: Job, nodes: Mapping[str, Node], now: float) -> list[Finding]:
     """What is wrong with a job. Causes that several jobs share have the same id. `nodes`: by name, if known."""
     if job.state in ENDED:
         return list(_end_findings(job, now))
+    if job.paused:  # its conditions are out of date, but the state of its pods is not
+        return [_pause(job), *(finding for worker in job.workers for finding in _worker(job, worker, nodes, now))]
     found = [
         finding for condition in job.conditions if condition.type == "Pending" for finding in _condition(job, condition)
     ]
@@ -56,6 +59,13 @@ def causes(job: Job, nodes: Mapping[str, Node], now: float) -> list[Finding]:
             for finding in _condition(job, condition)
         ]
     return found or list(_failures(job))
+
+
+def _pause(job: Job) -> Finding:
+    since = next((condition.since for condition in job.conditions if condition.reason == PAUSE.reason), job.since)
+    message, advice = "No worker is started, replaced or stopped.", "Remove the annotation to let the job go on."
+    command = ("kubectl", "annotate", job.kind.lower(), job.name, "-n", job.namespace, "pysedna.io/paused-")
+    return Finding(f"{job.id}: paused", f"{job.name} is paused", message, advice, command, since, jobs=(job.id,))
 
 
 def _failures(job: Job) -> Iterator[Finding]:

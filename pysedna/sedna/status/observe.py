@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from informers import Object
 from informers.objects.timestamps import rfc3339, unix_time
 from informers.redaction import redact
+from pysedna.controller import is_paused
 from pysedna.pod_problems import CRASH_LOOP, container_statuses, failure_message
 from pysedna.sedna.api.learning import TrainTrigger
 from pysedna.sedna.edge import stages
@@ -112,6 +113,7 @@ def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) 
         edited=edit_time(obj) if has_new_spec(obj) else "",
         deleted=str(obj.deletion_timestamp or ""),
         finalizers=tuple(obj.finalizers) if obj.deletion_timestamp else (),
+        paused=is_paused(obj),
     )
 
 

@@ -66,7 +66,7 @@ def _waits(snapshot: Snapshot) -> Iterator[Wait]:
         stopped = deadlines.get(job.id, "")  # the next step may have to wait for an old pod
         if job.deleted:
             yield _for_deletion(job, max(job.deleted, stopped))
-        elif job.state not in ENDED:
+        elif job.state not in ENDED and not job.paused:
             yield from _for_manager(job)
             yield from _for_pods_to_start(job, nodes)
             if job.round is None:

@@ -114,6 +114,7 @@ class Job(_Value, frozen=True):
     edited: str = ""
     deleted: str = ""
     finalizers: tuple[str, ...] = ()
+    paused: bool = False
 
     @property
     def id(self) -> str:

@@ -320,3 +320,10 @@ def test_a_cached_node_omits_unused_fields() -> None:
     small = small_node(whole)
     assert node_of(small) == node_of(whole)
     assert len(small.to_json()) < len(whole.to_json())
+
+
+def test_a_paused_job_is_reported_as_that_and_not_as_overdue() -> None:
+    data = job("defects").to_dict()
+    data["metadata"]["annotations"] = {"pysedna.io/paused": "true"}
+    finding = only(diagnose(snapshot(seen(Object.from_dict(data))), NOW + 3600))
+    assert (finding.title, finding.command[-1]) == ("defects is paused", "pysedna.io/paused-")

@@ -82,6 +82,7 @@ def add_learning_controllers(
         name=f"edge-{kind.name.lower()}",
         report_status=False,
         forget=claims.forget,
+        while_paused=functools.partial(claims.reconcile, is_paused=True),
         watches=watches_of(kind, claims.options),
     )
     return controller
@@ -100,10 +101,15 @@ class LearningClaims:
         self._timers.pop(key, None)
         self._sink.claim(Key(self._kind.name.lower(), key.namespace, key.name), {})
 
-    def reconcile(self, obj: dict[str, Any], context: Context) -> Result | None:
-        """State which nodes have to know a job, unless its state is about to change."""
+    def reconcile(self, obj: dict[str, Any], context: Context, *, is_paused: bool = False) -> Result | None:
+        """State which nodes have to know a job, unless its state is about to change.
+
+        A paused job is claimed too, or a new manager would drop its results. But no edit is sent, and no time runs.
+        """
         seen = Object.from_dict(obj)
         timer = self._timers.pop(seen.key, None)  # it goes on only if this reconcile gets to the end
+        if is_paused and obj["status"].get("observedGeneration") != seen.generation:
+            return None
         job = read_job(seen, self._kind.spec)
         if not isinstance(job, Job):
             self.forget(seen.key)
@@ -127,6 +133,8 @@ class LearningClaims:
             return self._wanted(job, workers, context.client, find)
 
         obstacle = claim_with_credentials(self._sink, seen, wanted, self._recorder)
+        if is_paused:
+            return None
         if obstacle is not None or job.conditions[-1].get("reason") == NOT_SENT:
             self._write(job, functools.partial(_with_obstacle, obstacle=obstacle), context)
             return Result(requeue_after=CHECK_SECONDS) if self._sink.withheld(Key.of(seen)) else None

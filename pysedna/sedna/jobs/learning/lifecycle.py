@@ -44,7 +44,7 @@ from pysedna.sedna.jobs.learning.rounds import RoundInputs, is_based_on, seconds
 from pysedna.sedna.jobs.learning.trigger import is_met, training_samples
 from pysedna.sedna.jobs.learning.workers import INFERENCE, current_store
 from pysedna.sedna.jobs.reconcile import naming
-from pysedna.sedna.jobs.reconcile.conditions import ConditionUpdate, StatusChange, StatusEvent, status_message
+from pysedna.sedna.jobs.reconcile.conditions import PAUSE, ConditionUpdate, StatusChange, StatusEvent, status_message
 from pysedna.sedna.jobs.reconcile.job_status import FIRST_DELAY
 from pysedna.sedna.jobs.reconcile.lifecycle import Lifecycle, Plan
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, old_workers
@@ -112,6 +112,10 @@ class LearnsInRounds(Lifecycle):
     def refuse(self, conditions: Sequence[Condition], problem: Problem, now: str) -> ConditionUpdate:
         """The conditions of a job whose spec cannot be read."""
         return with_problem(conditions or step((), RoundInputs(), now), problem), []
+
+    def pause(self, conditions: Sequence[Condition], now: str) -> StatusChange:
+        """The state stays, because the job goes on from it. Its reason says that the job is paused."""
+        return StatusChange(conditions=self.refuse(conditions, PAUSE, now)[0])
 
     def phase(self, conditions: Sequence[Condition]) -> object:
         """The state of the job, and the round."""

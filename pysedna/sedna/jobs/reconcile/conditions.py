@@ -25,6 +25,7 @@ COMPLETE = "Complete"
 COMPLETED = "Completed"
 FAILED = "Failed"
 SPEC_CHANGED = "SpecChanged"
+PAUSE = Problem("Paused", "nothing is checked or changed until the annotation pysedna.io/paused is removed")
 
 MESSAGE_LIMIT = 32768  # as in metav1.Condition
 

@@ -76,6 +76,7 @@ def add_job_controller(
         adopt="controlled",
         report_status=False,
         forget=jobs.forget,
+        while_paused=jobs.while_paused,
         watches=watches_of(kind, options, owns),
         workers=options.workers,
         rate_limiter=ItemExponentialFailureRateLimiter(0.005, _RETRY_SECONDS, clock=manager.clock),
@@ -148,6 +149,17 @@ class JobReconciler(Generic[S]):
         retry = max(0.0, failure.due - self._clock.now()) if failure else None
         waits = [wait for wait in (plan.requeue_after, retry) if wait is not None]
         return Result(requeue_after=min(waits)) if waits else None
+
+    def while_paused(self, obj: dict[str, Any], context: Context) -> None:
+        """Say in the status that a job is paused."""
+        seen, now = Object.from_dict(obj), rfc3339(time.time())
+        job = read_job(seen, self._kind.spec)
+        # The workers go on, and a new manager accepts their reports only after a claim. That must not send an edit.
+        if isinstance(job, Job) and job.status.get("observedGeneration") == job.generation:
+            nodes = edge_nodes(take_over(self._snapshot(job, now, context)))
+            self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in nodes})
+        pause = self._lifecycle.pause
+        update_status(context, self._recorder, seen, lambda stored: pause(stored.get("conditions") or (), now))
 
     def forget(self, key: ObjectKey) -> None:
         """Let the edge nodes forget a job that is gone."""

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from typing import Any, Literal
 
 from informers import Object
 from informers.kinds import POD
@@ -35,6 +35,7 @@ from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.conditions import (
     COMPLETED,
     FAILED,
+    PAUSE,
     PENDING,
     RUNNING,
     SPEC_CHANGED,
@@ -200,6 +201,11 @@ def status(snapshot: JobSnapshot, types: ConditionTypes) -> StatusChange:
     return _active_status(job, progress, types, snapshot.problem, now)
 
 
+def pause_running(conditions: Sequence[Condition], types: ConditionTypes, now: str) -> list[Condition]:
+    """The conditions of a paused job, for which nothing checks whether the workers run."""
+    return _set_running(conditions, types, "Unknown", now=now, reason=PAUSE.reason, message=PAUSE.message)
+
+
 def _active_status(
     job: Job[Any], progress: Progress, types: ConditionTypes, problem: Problem | None, now: str
 ) -> StatusChange:
@@ -250,7 +256,7 @@ def _update_running(
 def _set_running(
     conditions: Sequence[Condition],
     types: ConditionTypes,
-    status: bool,
+    status: bool | Literal["Unknown"],
     *,
     now: str,
     reason: str = "",

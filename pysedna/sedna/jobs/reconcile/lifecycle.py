@@ -18,12 +18,16 @@ from pysedna.sedna.jobs.children.workload import Children, Workload, manifests
 from pysedna.sedna.jobs.reconcile import job_status, naming, service_status
 from pysedna.sedna.jobs.reconcile.conditions import (
     FAILED,
+    PAUSE,
+    RUNNING,
     Condition,
     ConditionUpdate,
     StatusChange,
     find,
     is_true,
     pending,
+    problem_fields,
+    set_condition,
 )
 from pysedna.sedna.jobs.reconcile.job_status import ConditionTypes
 from pysedna.sedna.jobs.reconcile.naming import names_taken, old_pods
@@ -76,6 +80,15 @@ class Lifecycle(ABC):
         :param now: the time as RFC 3339.
         """
         return pending(conditions, problem, now=now)
+
+    def pause(self, conditions: Sequence[Condition], now: str) -> StatusChange:
+        """Return what the status of a paused job should say.
+
+        :param conditions: the stored `status.conditions`.
+        :param now: the time as RFC 3339.
+        """
+        conditions, _ = self.refuse(conditions, PAUSE, now)
+        return StatusChange(problem_fields(PAUSE), conditions)
 
     def phase(self, conditions: Sequence[Condition]) -> object:
         """Return a value that changes whenever the job needs other workers. Nothing is written while the cache lags.
@@ -132,6 +145,11 @@ class RunsToCompletion(Lifecycle):
     def status(self, snapshot: JobSnapshot) -> StatusChange:
         return job_status.status(snapshot, self.types)
 
+    def pause(self, conditions: Sequence[Condition], now: str) -> StatusChange:
+        if self.types.is_finished(conditions):
+            return StatusChange(conditions=conditions)
+        return Lifecycle.pause(self, job_status.pause_running(conditions, self.types, now), now)
+
     def phase(self, conditions: Sequence[Condition]) -> bool:
         return self.types.is_finished(conditions)
 
@@ -160,6 +178,10 @@ class KeepsRunning(Lifecycle):
 
     def status(self, snapshot: JobSnapshot) -> StatusChange:
         return service_status.status(snapshot)
+
+    def pause(self, conditions: Sequence[Condition], now: str) -> StatusChange:
+        conditions = set_condition(conditions, RUNNING, "Unknown", now=now, reason=PAUSE.reason, message=PAUSE.message)
+        return super().pause(conditions, now)
 
 
 def _is_current(workload: Workload, observed: Observed, job: Job[Any]) -> bool:

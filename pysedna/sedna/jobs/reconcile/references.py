@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
@@ -17,7 +18,15 @@ from pysedna.controller import Context, Controller, Manager, Result, Watch, name
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import resolve, storage_of
 from pysedna.sedna.jobs.children.worker import Input
-from pysedna.sedna.jobs.reconcile.conditions import READY, StatusChange, StatusEvent, find, set_condition, update_status
+from pysedna.sedna.jobs.reconcile.conditions import (
+    PAUSE,
+    READY,
+    StatusChange,
+    StatusEvent,
+    find,
+    set_condition,
+    update_status,
+)
 from pysedna.sedna.jobs.reconcile.job_kind import JobOptions
 
 
@@ -69,8 +78,16 @@ def add_reference_controller(
         requeue_after = judge(seen.get("status") or {}).requeue_after
         return None if requeue_after is None else Result(requeue_after=requeue_after)
 
+    def while_paused(obj: dict[str, Any], context: Context) -> None:
+        seen, now = Object.from_dict(obj), rfc3339(time.time())
+        unknown = Readiness("Unknown", PAUSE.reason, PAUSE.message)
+        with suppress(InvalidError):  # as above
+            update_status(context, recorder, seen, lambda stored: status(seen, stored, unknown, now))
+
     secrets = Watch(SECRET, named_by("spec.credentialName"), metadata_only=True)
-    return manager.reconciler(kind, reconcile, name=kind[1].lower(), report_status=False, watches=[secrets])
+    return manager.reconciler(
+        kind, reconcile, name=kind[1].lower(), report_status=False, while_paused=while_paused, watches=[secrets]
+    )
 
 
 def status(seen: Object, stored: Mapping[str, Any], ready: Readiness, now: str) -> StatusChange:
