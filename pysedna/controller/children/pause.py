@@ -13,7 +13,7 @@ def is_paused(obj: Object) -> bool:
 
     :param obj: as a lister or a client returns it
     """
-    return obj.annotations.get(PAUSED, "false").lower() != "false"
+    return str(obj.annotations.get(PAUSED, "false")).lower() != "false"
 
 
 def pause_changed(event: Event) -> bool:

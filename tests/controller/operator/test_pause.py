@@ -22,7 +22,7 @@ from tests.controller.children.apps import (
     workload,
 )
 from tests.controller.children.program import Programs
-from tests.support.waiting import TIMEOUT
+from tests.support.waiting import TIMEOUT, eventually
 
 PAUSED = "pysedna.io/paused"
 PAUSE, RELEASE = ({"metadata": {"annotations": {PAUSED: value}}} for value in ("true", None))
@@ -186,3 +186,20 @@ def test_a_pause_stops_the_task_and_is_counted(app: App) -> None:
         assert counts.get(timeout=TIMEOUT) == ("stopped", 1)
         app.edit(APP, RELEASE)
         assert counts.get(timeout=TIMEOUT) == ("started", 0)
+
+
+def test_only_the_leader_counts_and_only_objects_that_exist(app: App, monkeypatch: pytest.MonkeyPatch) -> None:
+    is_leader = False
+    monkeypatch.setattr(Manager, "is_leader", lambda self: is_leader)
+    app.edit(APP, PAUSE)
+
+    def count() -> float | None:
+        return manager.registry.get_sample_value("pysedna_paused_objects", {"controller": "apps"})
+
+    with running_manager(lambda manager: manager.reconciler(APP, copy_spec, name="apps"), app.client) as manager:
+        eventually(lambda: condition(app.get()))
+        assert count() == 0
+        is_leader = True
+        assert count() == 1
+        app.client.resource(APP).delete(app.key)
+        eventually(lambda: count() == 0)
