@@ -38,6 +38,8 @@ OnRequest = Callable[[RequestTrace], None]
 _PODS = ResourceInfo("v1", "Pod", "pods", subresources=frozenset({"exec", "log"}))
 _WRONG_CONTAINER = ("is not valid for pod", "a container name must be specified")
 _MEBIBYTE = 1 << 20
+# Shared by the whole process on purpose, see `wrap_new_clients`.
+_wrappers: list[Callable[[Backend], Backend]] = []
 
 
 class ClientOptions(TypedDict, total=False):
@@ -184,7 +186,10 @@ class Client:
             on_request=on_request,
             on_warning=on_warning,
         )
-        return cls(HttpBackend(transport), timeout=timeout, managed_fields=managed_fields, compress=compress)
+        backend: Backend = HttpBackend(transport)
+        for wrapper in _wrappers:
+            backend = wrapper(backend)
+        return cls(backend, timeout=timeout, managed_fields=managed_fields, compress=compress)
 
     @property
     def server(self) -> str:
@@ -400,6 +405,14 @@ class Client:
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.server}>"
+
+
+def wrap_new_clients(wrapper: Callable[[Backend], Backend]) -> None:
+    """Apply `wrapper` to every client that connects to a server from now on, as `Client.wrap` does.
+
+    It is for a program that runs code which creates its own clients. It cannot be undone.
+    """
+    _wrappers.append(wrapper)
 
 
 def _pod_request(verb: str, pod: ObjectKey | str, subresource: str, query: Mapping[str, str]) -> Request:

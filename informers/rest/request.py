@@ -44,6 +44,7 @@ __all__ = [
     "selector_text",
     "without_version",
     "write_options",
+    "yaml_safe",
 ]
 
 _METHODS = {
@@ -349,8 +350,12 @@ def body_of(obj: Mapping[str, Any], info: ResourceInfo, subresource: str | None)
 
 def apply_body_of(obj: Mapping[str, Any], info: ResourceInfo, subresource: str | None) -> bytes:
     """Like `body_of`, but return JSON that means the same in YAML, which is how the server reads an apply request."""
-    text = body_of(dict(obj), info, subresource).decode()  # an Object's own JSON may have escapes that YAML lacks
-    return _SPECIAL_IN_YAML.sub(lambda match: f"\\u{ord(match[0]):04x}", text).encode()
+    return yaml_safe(body_of(dict(obj), info, subresource))  # an Object's own JSON may have escapes that YAML lacks
+
+
+def yaml_safe(body: bytes) -> bytes:
+    """Return JSON with escapes for the characters that mean something else in YAML."""
+    return _SPECIAL_IN_YAML.sub(lambda match: f"\\u{ord(match[0]):04x}", body.decode()).encode()
 
 
 def without_version(obj: Mapping[str, Any]) -> dict[str, Any]:

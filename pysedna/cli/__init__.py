@@ -12,6 +12,7 @@ import click
 from pysedna.cli import (
     crds,
     demo,
+    diff,
     install_kube,
     localcluster,
     manager,
@@ -30,7 +31,14 @@ from pysedna.cli.common import Failure
 
 SIGNALLED = 130
 SECTIONS = {  # each in the order of use
-    "Write and run an operator": (new.command, models.command, run.command, manifests.command, crds.command),
+    "Write and run an operator": (
+        new.command,
+        models.command,
+        run.command,
+        manifests.command,
+        crds.command,
+        diff.command,
+    ),
     "Test an operator": (localcluster.command, install_kube.command, simulate.command),
     "Run Sedna jobs": (demo.command, validate.command, manager.command, status.command, tunnel.command),
     "Set OOM priorities on nodes": (qrm.command, webhook.command),

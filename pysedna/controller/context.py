@@ -98,6 +98,8 @@ class Context:
         self.log = attempt.log
         """A logger that adds controller, key and reconcile_id to each record."""
         self.recorder = attempt.recorder
+        self.dry_run = attempt.dry_run
+        """True in `pysedna diff`. Nothing that the client writes is stored then, so skip other side effects too."""
         self._attempt, self._reader, self._reconciling = attempt, attempt.reader, reconciling
 
     @property

@@ -95,6 +95,7 @@ def test_a_full_disk_is_one_line() -> None:
     "command",
     [
         "demo",
+        "diff",
         "install-kube",
         "manager",
         "localcluster",

@@ -89,11 +89,11 @@ class ChildSet:
         self._check_deletions = check
         self._hand_out([outcome.stored for outcome in outcomes if outcome.stored is not None])
         if not check:
-            return Children(outcomes, [*self._failed_writes, *self._failed_deletions()])
+            return Children(outcomes, [*self._failed_writes, *self._failed_deletions()], dry_run=self._attempt.dry_run)
         if errors := [outcome.error for outcome in outcomes if outcome.error is not None]:
             self.error = errors[0]
             raise self.error
-        return Children(outcomes)
+        return Children(outcomes, dry_run=self._attempt.dry_run)
 
     def prune(self) -> None:
         """Delete the children that are not desired, if all desired ones are known. Call it after the reconcile."""
@@ -196,6 +196,8 @@ class ChildSet:
                 self._postpone(stage, blocked)
                 continue
             self._apply_stage(stage, check=check)
+            if self._attempt.dry_run:
+                continue  # nothing is stored, so nothing would ever become ready
             if stage is not stages[-1] and (unready := first_unready([self.outcomes[child.id] for child in stage])):
                 blocked = f"its stage waits for {unready[0]}"
         self._has_waiting_stage |= bool(blocked)
@@ -260,7 +262,7 @@ class ChildSet:
         # owner, for example, our pod would otherwise mount it.
         if unwritten and (needed := [address for address in references(child.manifest) if address in unwritten]):
             outcome.waiting = f"it depends on {unwritten[min(needed)]}"
-        definition = self._definitions.get(child.id[:2])
+        definition = None if self._attempt.dry_run else self._definitions.get(child.id[:2])
         if definition and not ((crd := self.outcomes[definition.id].stored) and readiness(crd).ready):
             outcome.waiting = f"it waits for {definition.id}"
             if crd and readiness(crd).state == "InProgress":

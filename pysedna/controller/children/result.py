@@ -74,17 +74,21 @@ class Children:
 
     :param outcomes: one for each desired child
     :param failed_writes: with ``check=False``, the writes and deletions that have failed; kept as an attribute
+    :param dry_run: makes `ready` true, so that the function goes on to its later children
     """
 
-    def __init__(self, outcomes: Sequence[Outcome], failed_writes: Sequence[FailedWrite] = ()) -> None:
+    def __init__(
+        self, outcomes: Sequence[Outcome], failed_writes: Sequence[FailedWrite] = (), *, dry_run: bool = False
+    ) -> None:
         self.failed_writes = failed_writes
+        self._dry_run = dry_run
         self._outcomes = outcomes
         self._objects = [outcome.stored for outcome in outcomes if outcome.stored is not None]
 
     @property
     def ready(self) -> bool:
-        """Whether all stages have been applied and all children are ready, see `readiness`."""
-        return first_unready(self._outcomes) is None
+        """Whether all stages have been applied and all children are ready, see `readiness`. True in a dry run."""
+        return self._dry_run or first_unready(self._outcomes) is None
 
     def __iter__(self) -> Iterator[Object]:
         return iter(self._objects)

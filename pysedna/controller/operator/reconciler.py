@@ -113,6 +113,11 @@ class ObjectReconciler:
             return Run(self._shared, obj, record, attempt).reconcile()
         return self._finalize(obj, record, attempt)
 
+    def new_run(self, key: ObjectKey, attempt: Attempt) -> Run | None:
+        """Return a run that knows nothing of earlier ones, for `Run.preview`; None if the object is gone."""
+        obj = self._read(key, attempt)
+        return None if obj is None else Run(self._shared, obj, Record(obj, self._clock), attempt)
+
     def _read(self, key: ObjectKey, attempt: Attempt) -> Object | None:
         cache = self._cache
         obj = cache.informer.lister.get(key)

@@ -62,7 +62,7 @@ class Run:
             self._store(draft := Draft(obj, obj, change.old, change.old), change, None, attempt.client)
             obj = draft.current
         self._children = ChildSet(shared.engine, obj, record, attempt)
-        self.pruner = self._children.pruner
+        self.children, self.pruner = self._children, self._children.pruner
         self._subject: Subject | None = None
         self._draft = Draft(obj, obj, stored := status_of(obj), stored)
 
@@ -96,6 +96,10 @@ class Run:
         report = Report(self._spec.name, verdict if self._spec.reports_status else None)
         self._store(self._current_draft(), self._change(), lambda: report, self._attempt.client)
         return result
+
+    def preview(self) -> None:
+        """Call the function and prune, without our finalizer and the status. The attempt must be a dry run."""
+        self._call_and_prune(self._spec.reconcile)
 
     def _reconcile(self) -> Result | None:
         self._update_finalizers()

@@ -73,6 +73,7 @@ class Attempt:
     run_all: RunAll = one_by_one
     run_coroutine: Callable[[Awaitable[object], Attempt], object] = _no_event_loop
     lifespans: Mapping[Any, Any] = field(default_factory=dict)
+    dry_run: bool = False
 
     def __post_init__(self) -> None:
         self.resync_within = math.inf

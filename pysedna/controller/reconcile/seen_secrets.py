@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import threading
 from collections import deque
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -49,7 +49,12 @@ class SeenSecrets:
 
     def redact(self, text: str) -> str:
         """Return `text` without credentials and these values, and without lone surrogates, which JSON cannot carry."""
-        return redact(text, self.values()).encode(errors="backslashreplace").decode()
+        return self.redactor()(text)
+
+    def redactor(self) -> Callable[[str], str]:
+        """Return `redact` for many texts. It knows only the values that have been seen so far."""
+        values = self.values()
+        return lambda text: redact(text, values).encode(errors="backslashreplace").decode()
 
 
 def _values(objects: Iterable[Mapping[str, Any] | bytes]) -> Iterator[str]:

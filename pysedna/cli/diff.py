@@ -1,0 +1,220 @@
+"""`pysedna diff`: shows what the controllers of a Python file or module would change. See `controller.diff`."""
+
+import contextlib
+import difflib
+import io
+import logging
+import sys
+import time
+from collections.abc import Iterator, Sequence
+from dataclasses import asdict, dataclass
+from typing import TYPE_CHECKING, Any, TextIO
+
+import click
+
+from pysedna.cli.common import Failure, connect, connection_options, label_selector, namespace_option
+from pysedna.cli.controller_module import ControllerModule, Source, file_or_module
+from pysedna.cli.manager_options import subdomain
+
+if TYPE_CHECKING:
+    from pysedna.controller.diff.changes import Change, Field
+    from pysedna.controller.diff.dry_run import DryRun
+    from pysedna.controller.diff.report import Preview, Summary
+    from pysedna.controller.diff.runner import Target
+
+_ERROR = 2
+_SLOW_SECONDS = 1.0  # until the progress bar appears
+_NAMED = 5  # objects of a group
+_COLORS = {
+    "create": "green",
+    "change": "yellow",
+    "replace": "magenta",
+    "delete": "red",
+    "refused": "red",
+    "held": "cyan",
+}
+_COUNTS = {  # for one object, and for several
+    "change": ("changes", "change"),
+    "restart_pods": ("restarts pods", "restart pods"),
+    "run_jobs": ("runs a Job", "run Jobs"),
+    "delete_data": ("deletes data", "delete data"),
+    "refused": ("is refused", "are refused"),
+    "not_previewed": ("was not previewed", "were not previewed"),
+    "paused": ("is paused", "are paused"),
+}
+
+
+@dataclass(frozen=True, kw_only=True)
+class DiffOptions:
+    """The values of the arguments and options of the command."""
+
+    controller: Source
+    objects: tuple[str, ...]
+    name: str | None
+    namespaces: tuple[str, ...]
+    selector: str | None
+    allow_side_effects: bool
+    output: str
+    kubeconfig: str | None
+    context: str | None
+
+
+@click.command("diff", short_help="Show what an operator would change in your cluster.")
+@click.argument("controller", callback=file_or_module)
+@click.argument("objects", nargs=-1, metavar="[KIND/NAME]...")
+@click.option("--name", metavar="NAME", callback=subdomain, help="Name of the manager, as for `pysedna run`.")
+@namespace_option("objects")
+@click.option("--selector", metavar="SELECTOR", callback=label_selector, help="Only the objects with matching labels.")
+@click.option(
+    "--allow-side-effects",
+    is_flag=True,
+    help="Run lifespans, and allow other connections and subprocesses. What they do is real, even with kubectl or "
+    "another Kubernetes client, so check context.dry_run.",
+)
+@click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text", help="Output format.")
+@connection_options
+def command(**values: Any) -> None:
+    """Reconcile each object once with the code in CONTROLLER, and show what would change. Nothing is stored.
+
+    CONTROLLER is a file or a module, as for `pysedna run`. The running operator can stay on. You need its permissions,
+    because the API server checks each write as a dry run.
+
+    Your functions really run. Their writes through pysedna's clients become dry runs, and exec, proxies and raw writes
+    are refused. So are lifespans, other connections and subprocesses; the object is then reported as not previewed.
+    Finalizers, tasks, runnables and the webhooks of CONTROLLER do not run. Logs and prints are discarded.
+
+    This guard does not cover files, processes that multiprocessing spawns, or libraries that connect from C, such as
+    psycopg, grpcio and uvloop. Skip those if context.dry_run is true.
+
+    The exit code is 0 without changes, 1 with changes, and 2 if a write is refused or an object was not previewed.
+    """
+    import msgspec
+
+    from informers.errors import describe_exception
+    from pysedna.controller.diff.dry_run import DryRun
+    from pysedna.controller.diff.report import summarize
+
+    options, dry_run = DiffOptions(**values), DryRun()
+    if invalid := [each for each in options.objects if each.count("/") != 1]:
+        raise click.UsageError(f"expected KIND/NAME, such as shop/books, got {invalid[0]!r}")
+    # A log record or a traceback may quote a Secret, and a print would break the JSON.
+    logging.disable()
+    output, terminal = io.StringIO(), sys.stderr
+    try:
+        with contextlib.redirect_stdout(output), contextlib.redirect_stderr(output):
+            previews, warnings = _preview(options, dry_run, terminal)
+    except (Exception, SystemExit) as error:  # noqa: BLE001 - Python's exit code 1 would mean "there are changes"
+        redact = dry_run.recording.secrets.redact
+        if isinstance(error, SystemExit):  # the module has failed to load, and its traceback has been printed
+            click.echo(redact(output.getvalue()), err=True, nl=False)
+        else:
+            Failure(redact(error.message if isinstance(error, Failure) else describe_exception(error))).show()
+        sys.exit(_ERROR)
+    summary = summarize(previews)
+    if options.output == "json":
+        result = {"warnings": warnings, "objects": previews, "summary": summary}
+        click.echo(msgspec.json.format(msgspec.json.encode(result)).decode())
+    else:
+        click.echo("\n".join(render(previews, warnings, summary)))
+    sys.exit(summary.exit_code)
+
+
+def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple[list["Preview"], list[str]]:
+    from pysedna.controller import Manager
+    from pysedna.controller.diff.guard import restrict_process
+    from pysedna.controller.diff.report import Preview
+    from pysedna.controller.diff.runner import Runner, with_recording
+
+    restrict_process(dry_run, allow_side_effects=options.allow_side_effects)
+    module, name = ControllerModule(options.controller), options.name or options.controller.default_name
+    with connect(options.kubeconfig, options.context) as client:
+        manager = Manager(
+            client, name=name, namespaces=options.namespaces or None, selector=options.selector, http=None
+        )
+        module.add_to(manager)
+        runner = Runner(manager, dry_run, lifespans=options.allow_side_effects)
+        with runner.targets() as targets:
+            start = with_recording(Preview("Start of", "", str(options.controller)), dry_run.recording)
+            targets = _select(targets, options.objects)
+            previews = [runner.preview(target) for target in _with_progress(targets, terminal)]
+            others = runner.other_names(targets) if any(each.changes or each.error for each in previews) else []
+    warnings = [
+        f"the children belong to the reconciler {other}, but this manager is named {name}. "
+        "Pass the --name of the running operator"
+        for other in others
+    ]
+    return ([start] if start.changes or start.error else []) + previews, warnings
+
+
+def _select(targets: list["Target"], arguments: Sequence[str]) -> list["Target"]:
+    for argument in arguments:
+        if not any(target.matches(argument) for target in targets):
+            raise Failure(f"{argument} does not exist, or the operator does not reconcile it")
+    return [target for target in targets if not arguments or any(map(target.matches, arguments))]
+
+
+def _with_progress(targets: Sequence["Target"], terminal: TextIO) -> Iterator["Target"]:
+    started, done = time.monotonic(), 0
+    while done < len(targets) and (time.monotonic() - started < _SLOW_SECONDS or not terminal.isatty()):
+        yield targets[done]
+        done += 1
+    if done < len(targets):
+        with click.progressbar(targets[done:], len(targets), label="Previewing", show_pos=True, file=terminal) as bar:
+            bar.update(done)
+            yield from bar
+
+
+def render(previews: Sequence["Preview"], warnings: Sequence[str], summary: "Summary") -> Iterator[str]:
+    """Yield the lines of the text output."""
+    from pysedna.controller.diff.report import group
+
+    for warning in warnings:
+        yield click.style(f"warning: {warning}\n", fg="yellow", bold=True)
+    for first, *others in group(previews):
+        yield click.style(f"{first.kind} {_name(first)}", bold=True)
+        if others:
+            more = f" and {len(others) - _NAMED} more" if len(others) > _NAMED else ""
+            yield f"  the same for {', '.join(map(_name, others[:_NAMED]))}{more}"
+        if first.error:
+            yield f"  {click.style('not previewed:', fg='red', bold=True)} {first.error}"
+        for change in first.changes:
+            yield from _change_lines(change)
+        yield f"  note: {first.note}\n" if first.note else ""
+    counts = asdict(summary)
+    parts = [f"{counts[name]} {words[counts[name] != 1]}" for name, words in _COUNTS.items() if counts[name]]
+    parts = ["no changes", *parts] if summary.exit_code == 0 else parts
+    yield click.style(f"{summary.objects} object{'s' * (summary.objects != 1)}: {', '.join(parts)}", bold=True)
+
+
+def _name(item: "Preview | Change") -> str:
+    key = f"{item.namespace}/{item.name}".removeprefix("/")
+    return f"{key} (paused)" if getattr(item, "paused", False) else key
+
+
+def _change_lines(change: "Change") -> Iterator[str]:
+    from pysedna.controller.diff.effects import HARMLESS
+
+    flags = [click.style(f" [{each}]", fg="green" if each in HARMLESS else "red", bold=True) for each in change.effects]
+    yield f"  {click.style(change.action, fg=_COLORS[change.action])} {change.kind} {_name(change)}{''.join(flags)}"
+    if change.reason:
+        yield f"    {change.reason}"
+    for field in change.fields:
+        yield f"    {field.path}"
+        for line in _field_lines(field):
+            yield click.style(f"      {line}", fg={"-": "red", "+": "green"}.get(line[0]))
+
+
+def _field_lines(field: "Field") -> list[str]:
+    old, new = _lines(field.old), _lines(field.new)
+    if old == new or not (old and new):  # hidden values look the same
+        return [*(f"- {line}" for line in old), *(f"+ {line}" for line in new)]
+    lines = [*difflib.unified_diff(old, new, n=2, lineterm="")][3:]  # without the headers
+    return ["  ..." if line.startswith("@@") else f"{line[0]} {line[1:]}" for line in lines]
+
+
+def _lines(value: object) -> list[str]:
+    from informers import yaml
+
+    if isinstance(value, str):
+        return value.splitlines() or ['""']
+    return [] if value is None else yaml.dump(value).removesuffix("...\n").splitlines()

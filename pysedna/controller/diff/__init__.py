@@ -1,0 +1,14 @@
+"""Finds out what the reconcilers of a manager would change, and stores nothing. `pysedna diff` shows the result.
+
+1. `guard` restricts the process before the operator is imported: its clients get the backend of `dry_run`, and it can
+   neither open other connections nor start programs.
+2. `runner` reconciles each object once. `dry_run` sends the writes as dry runs, and keeps the results in a `Recording`.
+3. `changes` compares each result with the stored object, and `effects` tells what that means for pods and data.
+4. `report` groups and counts the changes.
+
+Invariants:
+
+- A request is a read, a dry run, or is refused. `DryRunBackend` is the only place that decides this.
+- If anything was refused, the object counts as not previewed, even if the function has caught the error.
+- A `Preview` contains no value of a Secret that the reconcile has read or written.
+"""

@@ -1,0 +1,144 @@
+"""`Change`: the fields in which an object would differ from the stored one, without the values of Secrets. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from typing import Any, Literal
+
+from informers.objects.views import Json
+from pysedna.controller.children import marks
+from pysedna.controller.children.jobs import JOB
+from pysedna.controller.children.marks import ChildId
+from pysedna.controller.diff.effects import Effect, effects, replacement_of
+from pysedna.controller.diff.recording import Entry
+
+Redact = Callable[[str], str]
+
+_HIDDEN = "(hidden)"
+_LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
+_JOB_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid", "job-name", "batch.kubernetes.io/job-name")
+
+
+@dataclass(frozen=True, slots=True)
+class Field:
+    """A value that changes. None if it is not set. The path names list items, as in ``spec.ports[http].port``."""
+
+    path: str
+    old: Any
+    new: Any
+
+
+@dataclass(frozen=True, slots=True)
+class Change:
+    """What would happen to one object.
+
+    :param action: with "refused" and "held", the object stays as it is
+    :param reason: why it stays, or what its replacement does to pods and claims
+    """
+
+    action: Literal["create", "change", "replace", "delete", "refused", "held"]
+    kind: str
+    namespace: str
+    name: str
+    effects: tuple[Effect, ...] = ()
+    fields: tuple[Field, ...] = ()
+    reason: str = ""
+
+
+def change_of(child: ChildId, entry: Entry, redact: Redact) -> Change | None:
+    """Return the change in `entry`; None if only the status or our own marks would change."""
+    change = Change("change", child.kind, *child.key, tuple(effects(child, entry)))
+    if entry.after is None:
+        return replace(change, action="delete")
+    before, after = (_visible(child, each or {}, is_new=entry.is_new) for each in (entry.before, entry.after))
+    change = replace(change, fields=tuple(_hide(child, each, redact) for each in differences(before, after)))
+    if entry.before is None:
+        return replace(change, action="create", name=_stable_name(entry.after["metadata"]))
+    if entry.is_deleted:
+        return replace(
+            change, action="replace", reason=replacement_of(entry).message if entry.propagation == "Orphan" else ""
+        )
+    return change if change.fields else None
+
+
+def refusal_of(child: ChildId, entry: Entry | None, reason: str, redact: Redact) -> Change:
+    """Return the change for a write that was refused. `entry` has its manifest, if it was sent."""
+    found: Iterator[Field] = iter(())
+    if entry is not None and entry.before is not None and entry.after is not None:
+        found = differences(_visible(child, entry.before, is_new=True), _visible(child, entry.after, is_new=True))
+    # A manifest lacks the defaults, which would look removed.
+    fields = tuple(_hide(child, each, redact) for each in found if each.new is not None)
+    return Change("refused", child.kind, *child.key, fields=fields, reason=redact(reason))
+
+
+def differences(old: Any, new: Any, path: str = "") -> Iterator[Field]:
+    """Yield the smallest parts in which two values differ."""
+    if isinstance(old, dict) and isinstance(new, dict):
+        for name in sorted(old.keys() | new.keys()):
+            step = f"[{name}]" if "." in name else f".{name}"
+            yield from differences(old.get(name), new.get(name), (path + step).removeprefix("."))
+    elif (before := _items(old)) and (after := _items(new)):
+        for name in before | after:
+            yield from differences(before.get(name), after.get(name), f"{path}[{name}]")
+        order = [name for name in before if name in after], [name for name in after if name in before]
+        if order[0] != order[1]:  # another order of env restarts the pods too
+            yield Field(f"{path} (order)", *order)
+    elif old != new:
+        yield Field(path, old, new)
+
+
+def _items(value: Any) -> dict[Any, Any]:
+    """Return a list of objects by their names, or else by position. Empty for any other value."""
+    if not isinstance(value, list) or not all(isinstance(item, dict) for item in value):
+        return {}
+    named = {item["name"]: item for item in value if isinstance(item.get("name"), str)}
+    return named if len(named) == len(value) else dict(enumerate(value))
+
+
+def _visible(child: ChildId, obj: Json, *, is_new: bool) -> Json:
+    """Return `obj` without its status, our marks, and what the server generates."""
+    metadata = marks.without_marks(obj.get("metadata", {}))
+    shown: Json = {
+        "labels": metadata.get("labels"),
+        "annotations": _without(metadata.get("annotations") or {}, _LAST_APPLIED),
+        "finalizers": [
+            name for name in metadata.get("finalizers") or () if not name.startswith(marks.finalizer_of(""))
+        ],
+        "ownerReferences": None if is_new else metadata.get("ownerReferences"),
+    }
+    result = _without(obj, "apiVersion", "kind", "status")
+    if is_new and child[:2] == ("", "Service") and result.get("spec", {}).get("clusterIP", "None") != "None":
+        result["spec"] = _without(result["spec"], "clusterIP", "clusterIPs")
+    if is_new and child[:2] == JOB and "template" in result.get("spec", {}):
+        template = result["spec"]["template"]
+        labels = _without(template.get("metadata", {}).get("labels", {}), *_JOB_LABELS)
+        template = template | {"metadata": template.get("metadata", {}) | {"labels": labels}}
+        result["spec"] = _without(result["spec"], "selector") | {"template": template}
+        shown["labels"] = _without(shown["labels"] or {}, *_JOB_LABELS)
+    return result | {"metadata": {name: value for name, value in shown.items() if value}}
+
+
+def _without(values: Json, *names: str) -> Json:
+    return {name: value for name, value in values.items() if name not in names}
+
+
+def _stable_name(metadata: Json) -> str:
+    """Return the name of a new object. A generated one will be different when it is really created."""
+    return f"{metadata['generateName']}*" if metadata.get("generateName") else metadata["name"]
+
+
+def _hide(child: ChildId, field: Field, redact: Redact) -> Field:
+    # Some tools copy a whole Secret into one of its annotations.
+    is_secret = child[:2] == ("", "Secret") and field.path.startswith(("data", "stringData", "metadata.annotations"))
+
+    def hide(value: Any) -> Any:
+        if isinstance(value, dict):
+            return {name: hide(item) for name, item in value.items()}
+        if isinstance(value, list):
+            return [*map(hide, value)]
+        if is_secret and value is not None:
+            return _HIDDEN
+        return redact(value) if isinstance(value, str) else value
+
+    return Field(field.path, hide(field.old), hide(field.new))

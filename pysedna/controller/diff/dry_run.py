@@ -1,0 +1,239 @@
+"""`DryRunBackend`: the one place that all requests pass. A write becomes a dry run, or is refused."""
+
+from __future__ import annotations
+
+import re
+import uuid
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import NoReturn
+from urllib.parse import unquote
+
+import msgspec
+
+from informers import ApiError, ConflictError, KindNotFoundError, NotFoundError, Object, ResourceInfo, WatchStream
+from informers.objects.views import Json
+from informers.rest.decoder import ObjectDecoder
+from informers.rest.request import Backend, Command, CommandResult, Request, yaml_safe
+from pysedna.controller.children import fields
+from pysedna.controller.children.marks import ChildId
+from pysedna.controller.diff.recording import NEW_VERSION, Entry, Recording, applied
+from pysedna.controller.util.changes import merge_patch, rebase
+
+# Other subresources may reach into a pod or a node even with GET, as proxy does, or are not known to honor a dry run.
+_READABLE, _WRITABLE = ("", "status", "scale", "log"), ("", "status", "scale", "eviction")
+_CONNECTS = frozenset({"attach", "exec", "portforward", "proxy"})
+_MERGE_PATCH = "application/merge-patch+json"
+_DELETED = {"apiVersion": "v1", "kind": "Status", "status": "Success", "metadata": {}}
+
+
+class DryRun:
+    """Holds the recording of the reconcile that is running. The backends of all clients add to it."""
+
+    def __init__(self) -> None:
+        self.recording = Recording()
+
+    def wrap(self, backend: Backend) -> Backend:
+        """Return a backend that stores nothing."""
+        return DryRunBackend(backend, self)
+
+    def refuse(self, what: str) -> NoReturn:
+        """Record that the function may not do `what`, such as "run a command in a pod", and raise PermissionError."""
+        self.recording.refusals.append(what)
+        raise PermissionError(f"a dry run may not {what}")
+
+
+class DryRunBackend:
+    """See `Backend` for the methods. It has no ``__getattr__``, so that a new method cannot bypass it."""
+
+    def __init__(self, backend: Backend, dry_run: DryRun) -> None:
+        self._backend, self._dry_run = backend, dry_run
+        self.server = backend.server
+        self.namespace = backend.namespace
+        self.outage = backend.outage
+        self.watch_list_support = backend.watch_list_support
+        self.cancel_scope = backend.cancel_scope
+        self.drop_idle_connections = backend.drop_idle_connections
+        self.resources = backend.resources
+        self.remaining = backend.remaining
+        self.close = backend.close
+
+    def resolve(self, api_version: str, *, kind: str = "", plural: str = "", timeout: float | None) -> ResourceInfo:
+        try:
+            return self._backend.resolve(api_version, kind=kind, plural=plural, timeout=timeout)
+        except KindNotFoundError:
+            if (info := self._dry_run.recording.defined_resource(api_version, kind, plural)) is None:
+                raise
+            return info
+
+    def watch(
+        self, request: Request, decoder: ObjectDecoder, *, timeout: float | None, seconds: float | None
+    ) -> WatchStream:
+        return self._backend.watch(self._admit(request), decoder, timeout=timeout, seconds=seconds)
+
+    def exec(self, request: Request, command: Command, timeout: float | None) -> CommandResult:
+        self._dry_run.refuse(f"run a command in the pod {request.key}")
+
+    def raw(
+        self,
+        method: str,
+        path: str,
+        *,
+        query: Mapping[str, str] | None,
+        body: bytes | None,
+        headers: Mapping[str, str] | None,
+        timeout: float | None,
+    ) -> bytes:
+        if method != "GET" or not _CONNECTS.isdisjoint(re.split("[/?#]", unquote(path))):
+            self._dry_run.refuse(f"send the raw request {method} {path.partition('?')[0]}")
+        response = self._backend.raw(method, path, query=query, body=body, headers=headers, timeout=timeout)
+        if "/secrets" in path:
+            self._dry_run.recording.secrets.add(("v1", "Secret"), response)
+        return response
+
+    def call(self, request: Request, timeout: float | None) -> bytes:
+        if request.verb == "deletecollection":
+            selection = replace(request, verb="list", body=None)
+            for item in msgspec.json.decode(self.call(selection, timeout))["items"]:
+                self.call(replace(request, verb="delete", name=item["metadata"]["name"], query={}), timeout)
+            return msgspec.json.encode(_DELETED)
+        if not request.is_write:
+            return self._read(request, timeout)
+        if "dryRun" in request.query or (request.verb == "delete" and "dryRun" in _body(request)):
+            return self._send(request, timeout)  # the caller only asks, and expects no change
+        return msgspec.json.encode(self._write(request, timeout))
+
+    # Safety: `_send` and `watch` pass each `Request` through `_admit`
+
+    def _admit(self, request: Request) -> Request:
+        """Return the request in a form that stores nothing, or refuse it."""
+        if request.subresource not in (_WRITABLE if request.is_write else _READABLE):
+            self._dry_run.refuse(f"{request.verb} {request.resource} of {request.key}")
+        if request.method == "DELETE":  # its options are in the body, and the server then ignores the query
+            return replace(request, body=msgspec.json.encode(_body(request) | {"dryRun": ["All"]}))
+        return replace(request, query={**request.query, "dryRun": "All"}) if request.is_write else request
+
+    def _send(self, request: Request, timeout: float | None) -> bytes:
+        secrets, kind = self._dry_run.recording.secrets, (request.info.api_version, request.info.kind)
+        secrets.add(kind, request.body or b"{}")
+        response = self._backend.call(self._admit(request), timeout)
+        secrets.add(kind, response)
+        return response
+
+    # Recording
+
+    def _read(self, request: Request, timeout: float | None) -> bytes:
+        recording = self._dry_run.recording
+        if request.verb == "get" and request.subresource in ("", "status") and (entry := self._entry(request)):
+            if entry.after is None:
+                raise _not_found(request)
+            return msgspec.json.encode(entry.after)
+        response = self._send(request, timeout)
+        if request.verb == "list" and any(child.kind == request.info.kind for child in [*recording.entries]):
+            return msgspec.json.encode(recording.correct_list(request, msgspec.json.decode(response)))
+        return response
+
+    def _write(self, request: Request, timeout: float | None) -> Json:
+        recording, body = self._dry_run.recording, _body(request)
+        self._admit(request)  # refuse it even if we would answer it ourselves
+        entry = self._entry(request) or Entry(stored := self._stored(request, timeout), stored)
+        metadata = body.get("preconditions") or body.get("metadata") or {}
+        if entry.before is not None and metadata.get("resourceVersion") == NEW_VERSION:
+            metadata["resourceVersion"] = entry.before["metadata"]["resourceVersion"]
+            request = _with_body(request, body)
+        try:
+            if entry.after is None and request.verb in ("create", "apply") and not request.subresource:
+                entry.update(self._create(request, entry, timeout))
+            elif entry.after is None:
+                raise _not_found(request)
+            elif entry.is_new:  # the server does not have it, so it cannot tell the result
+                self._dry_run.refuse(f"{request.verb} {_id(request)} after creating it")
+            elif request.verb == "delete" or request.subresource == "eviction":
+                self._send(request, timeout)
+                entry.after, entry.is_deleted, entry.propagation = None, True, body.get("propagationPolicy", "")
+            elif request.subresource == "scale":
+                scale = self._fetch(request, timeout)
+                entry.update(rebase({}, {"spec": {"replicas": scale["spec"].get("replicas", 0)}}, entry.before))
+                recording.entries[_id(request)] = entry
+                return scale
+            else:
+                entry.update(self._update(request, entry, timeout))
+        except ApiError as error:
+            if request.key is not None:
+                recording.rejected[_id(request)] = Entry(entry.before, body)
+                if isinstance(error, ConflictError) and not entry.is_new:
+                    recording.entries.pop(_id(request), None)  # it is out of date, and the caller starts over
+            raise
+        if entry.after is None:
+            recording.entries[_id(request)] = entry
+        elif (obj := Object.from_dict(entry.after)).name:  # a review, such as a SubjectAccessReview, has none
+            recording.entries[ChildId(request.info.group, request.info.kind, obj.key)] = entry
+        return entry.after or _DELETED
+
+    def _create(self, request: Request, entry: Entry, timeout: float | None) -> Json:
+        """Return the new object. If the server cannot tell its defaults yet, return the manifest."""
+        body, recording = _body(request), self._dry_run.recording
+        body["metadata"] = body.get("metadata", {}) | {"resourceVersion": ""}
+        try:
+            if entry.before is None:
+                return self._fetch(request, timeout)
+            # The object that it replaces is still there, so ask under another name of the same length.
+            name = entry.before["metadata"]["name"]
+            alias = f"{name[:-8]}x{uuid.uuid4().hex[:7]}"
+            renamed = _with_body(request, body | {"metadata": body["metadata"] | {"name": alias}})
+            renamed = replace(renamed, name=alias if request.name else "")
+            result: Json = msgspec.json.decode(self._send(renamed, timeout).replace(alias.encode(), name.encode()))
+        except KindNotFoundError:
+            if recording.defined_resource(request.info.api_version, request.info.kind, "") is None:
+                raise
+        except ApiError as error:
+            # The old object may hold a port or a quota. The writer has validated the replacement before the deletion.
+            if entry.before is None and not recording.would_resolve(error.message):
+                raise
+        else:
+            return result
+        return body | {"metadata": body["metadata"] | {"uid": str(uuid.uuid4())}}
+
+    def _update(self, request: Request, entry: Entry, timeout: float | None) -> Json:
+        before, after, manager = entry.before or {}, entry.after or {}, request.query.get("fieldManager", "")
+        ours = fields.applied(after, manager) if request.verb == "apply" and entry.before else None
+        if ours is None or ours == fields.applied(before, manager):
+            return self._fetch(request, timeout)
+        # The writer has reassigned managedFields, so that this apply removes or keeps certain fields. The server has
+        # not stored that. So apply it here, and let the server validate the result and add the defaults.
+        patch = merge_patch(before, applied(before, _body(request), ours, fields.of_others(after, manager)))
+        request = replace(request, verb="patch", content_type=_MERGE_PATCH, query={"fieldManager": manager})
+        return self._fetch(_with_body(request, patch), timeout)
+
+    def _entry(self, request: Request) -> Entry | None:
+        return None if request.key is None else self._dry_run.recording.entries.get(_id(request))
+
+    def _stored(self, request: Request, timeout: float | None) -> Json | None:
+        if not request.name:  # a POST, which fails if the object exists
+            return None
+        try:
+            return self._fetch(Request("get", request.info, request.namespace, request.name), timeout)
+        except (NotFoundError, KindNotFoundError):
+            return None
+
+    def _fetch(self, request: Request, timeout: float | None) -> Json:
+        result: Json = msgspec.json.decode(self._send(request, timeout))
+        return result
+
+
+def _id(request: Request) -> ChildId:
+    assert request.key is not None
+    return ChildId(request.info.group, request.info.kind, request.key)
+
+
+def _not_found(request: Request) -> NotFoundError:
+    return NotFoundError(f'{request.info.qualified} "{request.name}" not found', details={"name": request.name})
+
+
+def _body(request: Request) -> Json:
+    body = msgspec.json.decode(request.body or b"{}")
+    return body if isinstance(body, dict) else {}  # a JSON patch is a list
+
+
+def _with_body(request: Request, body: Json) -> Request:
+    return replace(request, body=yaml_safe(msgspec.json.encode(body)))

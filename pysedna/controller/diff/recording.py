@@ -1,0 +1,117 @@
+"""`Recording`: what the dry runs of one reconcile would have stored. Pure.
+
+The server forgets a dry run, but the reconcile goes on as if it had been stored. It may put the checksum of a changed
+Secret into a pod template, for example. So its later reads and writes are corrected with the recording.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any
+
+from informers import FieldSelector, LabelSelector, Object, ResourceInfo
+from informers.objects.views import Json
+from informers.rest.request import Request
+from pysedna.controller.children import fields
+from pysedna.controller.children.marks import ChildId
+from pysedna.controller.children.order import CRD, defined_kind
+from pysedna.controller.reconcile.seen_secrets import SeenSecrets
+from pysedna.controller.util.changes import rebase
+
+NEW_VERSION = "new"  # the resourceVersion of a changed object. A dry run returns the old one
+
+
+@dataclass(slots=True)
+class Entry:
+    """An object as it is stored, and as it would be. None if it does not exist.
+
+    :param is_deleted: whether the stored object would be deleted. `after` is then its replacement
+    :param propagation: the policy of that deletion
+    """
+
+    before: Json | None
+    after: Json | None
+    is_deleted: bool = False
+    propagation: str = ""
+
+    @property
+    def is_new(self) -> bool:
+        """Whether `after` is not based on a stored object."""
+        return self.before is None or self.is_deleted
+
+    def update(self, result: Json) -> None:
+        """Add the result of a dry run. It is based on `before`, so it lacks the earlier changes."""
+        previous = self.after
+        self.after = result if self.is_new else rebase(self.before, result, previous)
+        if self.after is not None and self.after != previous:
+            managers = result["metadata"].get("managedFields", [])
+            self.after["metadata"] = self.after["metadata"] | {
+                "resourceVersion": NEW_VERSION,
+                "managedFields": managers,
+            }
+
+
+@dataclass(slots=True)
+class Recording:
+    """The results of the dry runs, in their order.
+
+    :param rejected: the last write of each object that the server has refused, with the request's body as `after`
+    :param refusals: what we did not let the function do
+    """
+
+    entries: dict[ChildId, Entry] = field(default_factory=dict)
+    rejected: dict[ChildId, Entry] = field(default_factory=dict)
+    refusals: list[str] = field(default_factory=list)
+    secrets: SeenSecrets = field(default_factory=SeenSecrets)
+
+    def correct_list(self, request: Request, page: Json) -> Json:
+        """Return a page of a list as it would be after the writes. The first page gets all written objects."""
+        kind = request.info.group, request.info.kind
+        written = {child.key: entry.after for child, entry in [*self.entries.items()] if child[:2] == kind}
+        items = [item for item in page.get("items") or () if Object.from_dict(item).key not in written]
+        labels = LabelSelector.parse(request.query.get("labelSelector", ""))
+        selector = FieldSelector.parse(request.query.get("fieldSelector", ""))
+        for after in filter(None, () if request.query.get("continue") else written.values()):
+            obj = Object.from_dict(after)
+            if request.namespace in ("", obj.namespace) and labels.matches(obj.labels) and selector.matches(obj):
+                items.append(after)
+        # Keep the server's order, or a checksum of the list could differ from the real one.
+        return page | {"items": sorted(items, key=lambda item: str(Object.from_dict(item).key))}
+
+    def defined_resource(self, api_version: str, kind: str, plural: str) -> ResourceInfo | None:
+        """Return the resource with this kind or plural, if a recorded CRD defines it."""
+        for child, entry in [*self.entries.items()]:
+            if child[:2] == CRD and entry.after and (defined := defined_kind(entry.after)):
+                spec = entry.after["spec"]
+                versions = [f"{defined[0]}/{version['name']}" for version in spec["versions"]]
+                if api_version in versions and (kind == defined[1] or plural == spec["names"]["plural"]):
+                    return ResourceInfo(api_version, defined[1], spec["names"]["plural"], spec["scope"] == "Namespaced")
+        return None
+
+    def would_resolve(self, message: str) -> bool:
+        """Whether an error is about a missing object that would exist by now, such as a Namespace or a Role."""
+        created = [child for child, entry in [*self.entries.items()] if entry.before is None]
+        return any(f'"{child.key.name}" not found' in message for child in created)
+
+
+def applied(stored: Any, manifest: Any, ours: Json, theirs: Json) -> Any:
+    """Return `stored` after a server-side apply of `manifest`, without the defaults.
+
+    :param ours: the fields that the applier manages, as FieldsV1; `theirs` are those of all other managers
+    """
+    members = [member for member in ours | theirs if member != "."]
+    if not members or type(stored) is not type(manifest):
+        return manifest  # a scalar, or a list or map that is replaced whole
+    result = manifest.copy()
+    for step, member in fields.members(manifest, ours | theirs):
+        part = fields.part_of(stored, member)
+        result[step] = applied(part, manifest[step], ours.get(member, {}), theirs.get(member, {}))
+    # What the manifest lacks is removed only if nobody but the applier manages it.
+    dropped = [member for member in members if member not in theirs]
+    if isinstance(stored, dict):
+        return {name: value for name, value in stored.items() if f"f:{name}" not in dropped} | result
+    foreign = [fields.part_of(stored, member) for member in theirs if fields.part_of(manifest, member) is None]
+    for position, item in enumerate(stored):
+        if item in foreign:
+            result.insert(position, item)
+    return result

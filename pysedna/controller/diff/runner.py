@@ -1,0 +1,177 @@
+"""Reconciles each object of a manager once, as a dry run. The manager itself is not run, only its caches."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, replace
+from typing import Any, NoReturn
+
+from informers import ApiError, InformersError, Object, ResourceInfo
+from informers.errors import describe_exception
+from pysedna.controller.children import marks
+from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.pause import is_paused
+from pysedna.controller.diff.changes import Change, change_of, refusal_of
+from pysedna.controller.diff.dry_run import DryRun
+from pysedna.controller.diff.recording import Recording
+from pysedna.controller.diff.report import Preview
+from pysedna.controller.errors import ControllerError
+from pysedna.controller.manager.manager import Manager, runtime_of
+from pysedna.controller.operator.reconciler import ObjectReconciler
+from pysedna.controller.reconcile.attempt import Attempt
+from pysedna.controller.reconcile.controller import Controller
+from pysedna.controller.tasks import ObjectTasks
+
+_SYNC_SECONDS = 120.0
+_RECONCILE_SECONDS = 60.0  # a function that waits for one of its writes to take effect would never return
+_NOT_SHOWN = (("", "Event"), ("events.k8s.io", "Event"))
+
+
+@dataclass(frozen=True, slots=True)
+class Target:
+    """An object, with the controllers that reconcile it."""
+
+    obj: Object
+    info: ResourceInfo
+    controllers: list[Controller]
+
+    def matches(self, argument: str) -> bool:
+        """Whether an argument such as "shop/books" or "shops.example.com/books" names the object."""
+        kind, _, name = argument.partition("/")
+        names = {self.info.kind.lower(), self.info.plural, *self.info.short_names}
+        return name == self.obj.name and kind.lower().removesuffix(f".{self.info.group}") in names
+
+
+class _ClosedLifespans(dict[Any, Any]):
+    def __init__(self, dry_run: DryRun) -> None:
+        self._dry_run = dry_run
+
+    def __missing__(self, lifespan: object) -> NoReturn:
+        self._dry_run.refuse(f"use the lifespan {getattr(lifespan, '__name__', lifespan)}")
+
+
+class Runner:
+    """Previews the objects of `manager`, whose client must have the backend of `dry_run`."""
+
+    def __init__(self, manager: Manager, dry_run: DryRun, *, lifespans: bool) -> None:
+        self._manager, self._dry_run, self._runtime = manager, dry_run, runtime_of(manager)
+        self._lifespans = self._runtime.values if lifespans else _ClosedLifespans(dry_run)
+        if not lifespans:
+            self._runtime.lifespans.clear()
+        self._controllers = [each for each in manager.controllers() if not isinstance(each.reconciler, ObjectTasks)]
+
+    @contextmanager
+    def targets(self) -> Iterator[list[Target]]:
+        """Fill the caches, and yield the objects to preview. Raises InformersError if a cache cannot be filled."""
+        with self._runtime.opened(), self._manager.informers:
+            self._manager.informers.start()
+            found: dict[str, Target] = {}
+            for controller in self._controllers:
+                for cache in controller.caches:
+                    try:
+                        cache.informer.wait_for_sync(_SYNC_SECONDS, fail_fast=True)
+                    except InformersError:
+                        if not cache.is_absent():
+                            raise
+                for obj in [] if controller.cache.is_absent() else controller.cache.informer.lister.list():
+                    info = self._manager.client.resource(controller.kind).info()
+                    found.setdefault(obj.uid, Target(obj, info, [])).controllers.append(controller)
+                if unreadable := controller.cache.informer.status().unreadable:
+                    raise ControllerError(f"{unreadable} objects of the kind {controller.kind[1]} cannot be read")
+            yield sorted(found.values(), key=lambda target: (target.info.kind, target.obj.key))
+
+    def preview(self, target: Target) -> Preview:
+        """Reconcile one object. What its functions raise becomes the error of the result."""
+        recording = self._dry_run.recording = Recording()
+        result = Preview(target.info.kind, *target.obj.key, is_paused(target.obj))
+        children: list[ChildSet] = []
+        for controller in target.controllers:
+            attempt = self._attempt(controller)
+            try:
+                _reconcile(controller, target.obj, attempt, children)
+            except (Exception, SystemExit) as error:  # noqa: BLE001 - the other objects can still be previewed
+                if not any(error is each.error for each in children):  # that one is shown with its child
+                    result = replace(result, error=_describe(error))
+            finally:
+                attempt.close()
+        result = with_recording(result, recording)
+        if result.changes and any(each.outcomes and not each.is_complete for each in children):
+            result = replace(result, note="the function did not name all children, so more may change")
+        unwritten = [change for each in children for change in _unwritten(each, recording)]
+        return replace(result, changes=(*result.changes, *unwritten))
+
+    def other_names(self, targets: Sequence[Target]) -> list[str]:
+        """Return the reconcilers whose names are on the children of objects that have no child with one of ours."""
+        names: dict[str, set[str]] = {target.obj.uid: set() for target in targets}
+        ours = {each.name for each in self._controllers}
+        for controller in self._controllers:
+            for cache in controller.caches[1:] if isinstance(controller.reconciler, ObjectReconciler) else ():
+                resource = self._manager.client.resource(cache.kind)
+                for namespace in cache.informer.namespaces or [None]:
+                    with suppress(ApiError, ValueError):  # this only explains the result, so it may be incomplete
+                        for child in resource.iterate(
+                            namespace=namespace, label_selector=marks.CONTROLLER, metadata_only=True
+                        ):
+                            uid = child.annotations.get(marks.OWNER_UID, "")
+                            names.get(uid, set()).add(child.labels[marks.CONTROLLER])
+        return sorted({name for found in names.values() if found.isdisjoint(ours) for name in found})
+
+    def _attempt(self, controller: Controller) -> Attempt:
+        attempt = Attempt(
+            self._manager.client,
+            clock=self._manager.clock,
+            deadline=self._manager.clock.now() + _RECONCILE_SECONDS,
+            caches=controller.caches,
+            run_coroutine=lambda awaitable, attempt: self._runtime.loop().run(awaitable, attempt),
+            lifespans=self._lifespans,
+            dry_run=True,
+        )
+        attempt.seen_secrets = attempt.reader.seen_secrets = self._dry_run.recording.secrets
+        return attempt
+
+
+def with_recording(preview: Preview, recording: Recording) -> Preview:
+    """Return `preview` with the changes and the refusals of `recording`."""
+    redact = recording.secrets.redactor()
+    entries = [(child, entry) for child, entry in [*recording.entries.items()] if child[:2] not in _NOT_SHOWN]
+    changes = [change for child, entry in entries if (change := change_of(child, entry, redact))]
+    error = f"it tried to {recording.refusals[0]}" if recording.refusals else preview.error
+    return replace(preview, changes=tuple(changes), error=redact(error))
+
+
+def _reconcile(controller: Controller, obj: Object, attempt: Attempt, children: list[ChildSet]) -> None:
+    handler = controller.reconciler
+    attempt.seen_secrets.add(controller.kind, obj)
+    if obj.deletion_timestamp is not None:
+        if not isinstance(handler, ObjectReconciler) or not handler.spec.finalizers.isdisjoint(obj.finalizers):
+            raise ControllerError("it is being deleted, and a dry run does not finalize")
+    elif isinstance(handler, ObjectReconciler):
+        if (run := handler.new_run(obj.key, attempt)) is not None:
+            children.append(run.children)
+            run.preview()
+            # With check=False, a failed deletion has not raised, and has no outcome.
+            for error in set(run.children.writer.errors) - {each.error for each in run.children.outcomes.values()}:
+                raise error
+    elif is_paused(obj):  # such a function checks the annotation itself, and would do nothing
+        raise ControllerError(f"it is paused, and {controller.name} was not added with manager.reconciler")
+    elif inspect.isawaitable(result := handler(obj.key, attempt)):
+        attempt.run_coroutine(result, attempt)
+
+
+def _unwritten(children: ChildSet, recording: Recording) -> Iterator[Change]:
+    """Yield the children that would stay as they are, although the function wants something else."""
+    redact = recording.secrets.redactor()
+    for child, outcome in children.outcomes.items():
+        if outcome.error is not None:
+            yield refusal_of(child, recording.rejected.get(child), str(outcome.error), redact)
+        elif outcome.waiting:
+            yield Change("held", child.kind, *child.key, reason=outcome.waiting)
+    for child in children.paused() if children.is_complete else ():
+        if child not in children.outcomes:
+            yield Change("held", child.kind, *child.key, reason="it is no longer desired, but it is paused")
+
+
+def _describe(error: BaseException) -> str:
+    return str(error) if isinstance(error, ControllerError) and str(error) else describe_exception(error)

@@ -1,0 +1,163 @@
+"""`pysedna diff` as a process: its output, its exit codes, and the guard around the operator's own code."""
+
+import base64
+import json
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from pysedna.localcluster import LocalCluster
+
+pytestmark = pytest.mark.slow
+
+HEAD = """
+import asyncio, contextlib, os, socket, subprocess, sys, threading
+from pysedna import Client
+
+EARLY = Client.from_environment()
+MAPS, SECRETS = ("v1", "ConfigMap"), ("v1", "Secret")
+
+def note(name):
+    return {"metadata": {"name": name, "namespace": "default"}}
+
+def swallowed(function):
+    with contextlib.suppress(OSError):
+        function()
+
+def on_thread(function):
+    thread = threading.Thread(target=function)
+    thread.start()
+    thread.join()
+
+def password(context):
+    import base64
+    return base64.b64decode(context.get(SECRETS, "default/login")["data"]["password"]).decode()
+
+@contextlib.contextmanager
+def pool(manager):
+    yield "open"
+
+def setup(manager):
+    manager.lifespan(pool)
+    manager.reconciler(("v1", "ServiceAccount"), reconcile, owns=[MAPS, SECRETS], finalize=lambda obj, context: 1 / 0)
+    manager.task(("v1", "ServiceAccount"), lambda obj, context: os._exit(9))
+
+async def wait(coroutine):
+    await coroutine
+
+def reconcile(obj, context):
+    result = ACTIONS[obj["metadata"]["name"]](context)
+    return wait(result) if asyncio.iscoroutine(result) else None
+"""
+PASSWORD = "correct-horse-battery"
+DRY = {
+    "own-client": "Client.from_environment().resource(MAPS).create(note('a'))",
+    "client-from-import": "EARLY.resource(MAPS).create(note('b'))",
+    "thread": "on_thread(lambda: EARLY.resource(MAPS).create(note('c')))",
+    "asynchronous": "context.async_client.resource(MAPS).create(note('d'))",
+    "collection": "context.client.resource(SECRETS).delete_collection(namespace='default')",
+    "copy": "context.client.resource(MAPS).create(note('e') | {'data': {'url': 'pw=' + password(context)}})",
+    "rotate": "context.client.resource(SECRETS).patch('default/login', {'stringData': {'password': 'another-horse'}})",
+}
+REFUSED = {
+    "exec": "context.client.exec('default/db', ['date'])",
+    "raw": "context.client.raw('POST', '/api/v1/namespaces/default/configmaps', body=b'{}')",
+    "raw-proxy": "context.client.raw('GET', '/api/v1/namespaces/default/pods/db/%70roxy/drop')",
+    "proxy": "context.client.resource('v1', 'Pod').get('default/db', subresource='proxy')",
+    "connection": "swallowed(lambda: socket.create_connection(('127.0.0.1', 9)))",
+    "coroutine": "asyncio.open_connection('127.0.0.1', 9)",
+    "subprocess": "swallowed(lambda: subprocess.run(['touch', 'touched']))",
+    "shell": "on_thread(lambda: os.system('touch touched'))",
+    "lifespan": "context.state(pool)",
+}
+FAILING = {
+    "exit": "sys.exit(0)",
+    "leak": "(print(password(context)), context.log.error(password(context)), int(password(context)))",
+}
+
+
+class Operator:
+    def __init__(self, cluster: LocalCluster, folder: Path) -> None:
+        self.cluster, self.folder = cluster, folder
+
+    def diff(self, actions: dict[str, str], *arguments: str, tail: str = "") -> subprocess.CompletedProcess[str]:
+        """Run the command with an operator that evaluates one expression for each of the objects in `actions`."""
+        table = "".join(f"    {name!r}: lambda context: {code},\n" for name, code in actions.items())
+        (self.folder / "app.py").write_text(f"{HEAD}\nACTIONS = {{\n{table}}}\n{tail}")
+        command = [sys.executable, "-B", "-m", "pysedna", "diff", "app.py", *arguments]
+        command += [f"serviceaccount/{name}" for name in actions]
+        environment = {"KUBECONFIG": self.cluster.kubeconfig, "PYTHONPATH": str(Path(__file__).parents[2])}
+        return subprocess.run(command, cwd=self.folder, env=environment, capture_output=True, text=True, check=False)
+
+    def version(self) -> str:
+        return self.cluster.client.resource("v1", "ConfigMap").list().resource_version
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[LocalCluster]:
+    with LocalCluster(nodes=()) as cluster:
+        for name in (*DRY, *REFUSED, *FAILING):
+            cluster.client.resource("v1", "ServiceAccount").create({"metadata": {"name": name, "namespace": "default"}})
+        secret = {"metadata": {"name": "login", "namespace": "default"}, "stringData": {"password": PASSWORD}}
+        cluster.client.resource("v1", "Secret").create(secret)
+        yield cluster
+
+
+@pytest.fixture
+def operator(cluster: LocalCluster, tmp_path: Path) -> Operator:
+    return Operator(cluster, tmp_path)
+
+
+def test_whatever_the_function_does_is_a_dry_run_or_is_refused_and_no_secret_is_shown(operator: Operator) -> None:
+    version = operator.version()
+    result = operator.diff(DRY | REFUSED | FAILING, "--output=json")
+    objects: dict[str, Any] = {each["name"]: each for each in json.loads(result.stdout)["objects"]}
+    assert {name for name, each in objects.items() if each["changes"] and not each["error"]} == DRY.keys()
+    assert {name for name, each in objects.items() if each["error"].startswith("it tried to")} == REFUSED.keys()
+    assert all(objects[name]["error"] for name in FAILING)
+    assert (result.returncode, result.stderr, operator.version()) == (2, "", version)
+    assert not (operator.folder / "touched").exists()
+    for value in (PASSWORD, "another-horse"):
+        assert value not in result.stdout
+        assert base64.b64encode(value.encode()).decode() not in result.stdout
+
+
+def test_the_flag_allows_lifespans_and_subprocesses_but_writes_stay_dry_runs(operator: Operator) -> None:
+    version = operator.version()
+    actions = {
+        "lifespan": "EARLY.resource(MAPS).create(note('a') | {'data': {context.state(pool): str(context.dry_run)}})",
+        "subprocess": "subprocess.run(['/usr/bin/touch', 'touched'])",
+    }
+    result = operator.diff(actions, "--allow-side-effects")
+    assert result.stdout.splitlines() == [
+        "ServiceAccount default/lifespan",
+        "  create ConfigMap default/a",
+        "    data",
+        "      + open: 'True'",
+        "",
+        "2 objects: 1 changes",
+    ]
+    assert (result.returncode, operator.version()) == (1, version)
+    assert (operator.folder / "touched").exists()
+
+
+@pytest.mark.parametrize(
+    ("name", "tail", "code", "text"),
+    [
+        ("exit", "", 0, "1 object: no changes"),
+        ("missing", "", 2, "serviceaccount/missing does not exist"),
+        ("exit", "1 / 0", 2, "ZeroDivisionError"),
+        ("exit", "swallowed(lambda: os.system('true'))", 2, "it tried to start a subprocess"),
+    ],
+    ids=["no changes", "unknown object", "broken module", "refusal during the import"],
+)
+def test_only_a_complete_preview_without_changes_exits_with_0(
+    operator: Operator, name: str, tail: str, code: int, text: str
+) -> None:
+    result = operator.diff({name: "None"}, tail=tail)
+    assert result.returncode == code
+    assert text in result.stdout + result.stderr
