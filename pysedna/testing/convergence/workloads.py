@@ -201,9 +201,11 @@ def _stateful_set(obj: Json, objects: Sequence[Json]) -> Iterator[Move]:
     spec, name = obj["spec"], obj["metadata"]["name"]
     near = [other for other in objects if other["metadata"].get("namespace") == obj["metadata"]["namespace"]]
     named = [pod for pod in near if pod["kind"] == "Pod" and _ordinal(pod, name) is not None]
-    if orphans := [pod for pod in named if not pod["metadata"].get("ownerReferences") and not _is_deleted(pod)]:
-        yield from (Move("patch", pod, {"metadata": {"ownerReferences": [_reference(obj)]}}) for pod in orphans)
-        return
+    for pod in named:
+        references = pod["metadata"].get("ownerReferences") or []
+        if not any(each.get("controller") for each in references) and not _is_deleted(pod):
+            yield Move("patch", pod, {"metadata": {"ownerReferences": [*references, _reference(obj)]}})
+            return
     pods = {number: pod for pod in _pods_of(obj, near) if (number := _ordinal(pod, name)) is not None}
     yield from _stateful_status(obj, [*pods.values()])
     claims = {other["metadata"]["name"]: other for other in near if other["kind"] == _CLAIM}
@@ -267,7 +269,7 @@ def _new_member(obj: Json, number: int, claims: dict[str, Json]) -> Iterator[Mov
         elif _is_deleted(claims[claim]):
             return
     labels = {"statefulset.kubernetes.io/pod-name": name, "apps.kubernetes.io/pod-index": str(number)}
-    yield _new_pod(obj, labels | {_REVISION: _revision(obj)}, name, volumes=volumes)
+    yield _new_pod(obj, labels | {_REVISION: _revision(obj)}, name, volumes=volumes, subdomain=spec.get("serviceName"))
 
 
 def _ordinal(obj: Json, prefix: str) -> int | None:
