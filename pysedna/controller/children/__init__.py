@@ -6,7 +6,8 @@ One reconcile goes through these steps, which `child_set` drives:
 2. `order` sorts each stage into waves. A stage starts when the previous one is ready, see `readiness`.
    If a workload stays unready, `causes` asks its pods why.
 3. For each child, `owned` looks up the stored object, `marks` tells whose it is, and `plan` chooses the next write.
-   `writer` sends it, and plans again until the child is up to date.
+   `writer` sends it, and plans again until the child is up to date. If an immutable field changes, `replacement`
+   says whether the child may be replaced, and `handover` takes care of the pods and claims of a StatefulSet.
 4. After the reconcile function, `retention` selects the children that are no longer desired, and `pruner` deletes them.
 
 When the owner is deleted, the garbage collector deletes the children that have an owner reference. Our finalizer
@@ -18,6 +19,7 @@ Invariants:
   stale cache can cause a conflict, but cannot make us overwrite or delete another owner's object.
 - An unchanged manifest is not applied again, unless another client has changed or removed one of our fields.
 - A paused child is not deleted, and its content is not written, see `pause`.
+- Replacing a child deletes no claim, volume, Namespace or CRD.
 - Nothing is pruned until the reconcile has listed all desired children.
 - A child is pruned only if its marks name this owner's uid, or if it is handed over to a reconciler that adopts.
 - Ownership and the digest of the last manifest are stored in the child, so they survive a restart. See `memory` for

@@ -7,11 +7,11 @@ from dataclasses import replace
 from functools import partial
 from itertools import chain
 
-from informers import ApiError, KindNotFoundError, Object
+from informers import ApiError, KindNotFoundError, Object, Resource
 from informers.objects.models import from_object, to_json
 from informers.objects.views import Json
 from pysedna.controller.arguments import expect
-from pysedna.controller.children import jobs, marks, plan, retention
+from pysedna.controller.children import jobs, marks, plan, retention, secrets
 from pysedna.controller.children.desired import Address, Desired, addresses, desired, references
 from pysedna.controller.children.marks import ChildId, Owner, Relation
 from pysedna.controller.children.memory import Memory
@@ -87,6 +87,7 @@ class ChildSet:
         outcomes = self._apply_all(given, check=check)
         self._has_failed, self.is_complete = failed_before, prune and not failed_before
         self._check_deletions = check
+        self._record_secrets()
         self._hand_out([outcome.stored for outcome in outcomes if outcome.stored is not None])
         if not check:
             return Children(outcomes, [*self._failed_writes, *self._failed_deletions()], dry_run=self._attempt.dry_run)
@@ -255,7 +256,7 @@ class ChildSet:
             is_current = stored is not None and plan.next_write(owner, child, stored) is None
         except OwnershipConflict:
             return True  # the cache may be stale, so let `_converge` check with the server
-        if is_current and not lacks_finalizer:
+        if is_current and not lacks_finalizer and not self.writer.handover.is_due(child, stored):
             self.writer.memory.fights.rest(child.id)
             return False
         # Hold back a child that refers to one that we could not write. If a Secret has turned out to belong to another
@@ -284,6 +285,8 @@ class ChildSet:
             if outcome.stored is not None and marks.relation(outcome.stored, self.owner) is Relation.FOREIGN:
                 outcome.stored = get_live(self.writer.resource(child.kind), child.id.key)
             self.writer.converge(child, outcome, check=check)
+            if outcome.stored is not None and self.writer.handover.is_due(child, outcome.stored):
+                outcome.waiting = outcome.waiting or self.writer.handover.finish(child, outcome.stored)
         except (ApiError, TemporaryError) as error:
             if isinstance(error, KindNotFoundError) and child.id[:2] in self._definitions:
                 self.writer.delays.append(_DISCOVERY_SECONDS)
@@ -298,6 +301,19 @@ class ChildSet:
         stored = [(child, obj) for child in stage if (obj := self.outcomes[child.id].stored) is not None]
         if runs := {str(obj.key): run for child, obj in stored if (run := plan.new_run(self.owner, child, obj))}:
             self._record({**jobs.record(self.owner), **runs})
+
+    def _record_secrets(self) -> None:
+        def write(resource: Resource, owner: Object) -> Object:
+            metadata = {"resourceVersion": owner.resource_version, "annotations": {name: value or None}}
+            return resource.patch(owner.key, {"metadata": metadata})
+
+        name, outcomes = secrets.annotation(self.owner), [*self.outcomes.values()]
+        # Warn first. If we are killed before the record is written, the warning is repeated instead of lost.
+        for child in secrets.recreated(self.owner, outcomes):
+            self.writer.warn("SecretRecreated", secrets.describe(child))
+        value = secrets.record(self.owner, outcomes, is_complete=self.is_complete)
+        if value != self.owner.obj.annotations.get(name, ""):
+            self.writer.change_owner(write, quietly=True)
 
     def _record(self, runs: dict[str, jobs.Run]) -> None:
         if runs != jobs.record(self.owner):

@@ -19,7 +19,7 @@ from pysedna.controller.children import changes, fields, jobs, marks
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.marks import Owner, Relation
 from pysedna.controller.children.pause import is_paused
-from pysedna.controller.children.replacement import STATEFUL_SET, replacement
+from pysedna.controller.children.replacement import STATEFUL_SET, misfit, replacement
 from pysedna.controller.children.retention import KEEP_ANNOTATIONS, Retention, retention
 from pysedna.controller.errors import OwnershipConflict, TemporaryError
 from pysedna.controller.util.ownership import owner_reference
@@ -186,6 +186,33 @@ def release(owner: Owner, stored: Object) -> Write | None:
     return Write("patch", body, "released", "it is marked to outlive its owner")
 
 
+def hold(owner: Owner, stateful_set: Object, pod: Object) -> Write | None:
+    """Return the write that ties a pod to `owner` while its StatefulSet is replaced; None for another set's pod."""
+    if pod.controller is None or pod.controller.uid != stateful_set.uid:
+        return None
+    references = _other_references(owner, pod)
+    if owner.can_be_referenced(pod.namespace):
+        references.append(owner_reference(owner.obj, controller=False, block_owner_deletion=False))
+    body = _holding(pod, references, stateful_set.name, str(stateful_set["spec"]["replicas"]))
+    return Write("patch", body, "held", "its StatefulSet is about to be replaced")
+
+
+def let_go(owner: Owner, spec: Json, pod: Object) -> Write | None:
+    """Return the deletion of a held pod that does not fit the `spec` of its StatefulSet, or else its release."""
+    if pod.deletion_timestamp is not None:
+        return None
+    if obstacle := misfit(pod.to_dict(), spec):
+        return deletion(pod, f"its StatefulSet was replaced, and {obstacle}")
+    body = _holding(pod, _other_references(owner, pod), None, None)
+    return Write("patch", body, "released", "its StatefulSet has adopted it") if pod.controller else None
+
+
+def enlarge(quantity: str, claim: Object) -> Write:
+    """Return the write that requests more storage for a claim."""
+    body = {"metadata": _version(claim), "spec": {"resources": {"requests": {"storage": quantity}}}}
+    return Write("patch", body, "enlarged", f"its template asks for {quantity}")
+
+
 def update_reference(owner: Owner, stored: Object) -> Write | None:
     """Return the write that moves the reference to `owner` to its current API version; None if it has that."""
     if not any(
@@ -272,8 +299,8 @@ def _update(owner: Owner, desired: Desired, stored: Object) -> Write | None:
     all_content = changed and desired.id.kind not in _FIXED_AT_CREATION
     inherited = fields.inherit(present, body, manager, all_content=all_content)
     # Users remove spec.replicas from a manifest to let an autoscaler take over. An apply would reset it to the default,
-    # so we give up the field first.
-    drops_replicas = changed and desired.scalable and "replicas" not in body.get("spec", {})
+    # so we give up the field first. We also have it if `Handover` has added it to a creation.
+    drops_replicas = desired.scalable and "replicas" not in body.get("spec", {})
     if drops_replicas and (released := fields.release_replicas(inherited or entries, manager)):
         return _manage(stored, released, "it keeps its size without spec.replicas")
     if inherited:
@@ -335,6 +362,11 @@ def _is_referenced(owner: Owner, desired: Desired, stored: Object | None) -> boo
         return False
     # `kubectl delete --cascade=orphan` has removed the reference, and with a new one the child would be deleted.
     return stored is None or not owner.is_deleted or owner.is_referenced_by(stored)
+
+
+def _holding(pod: Object, references: list[Json], name: str | None, replicas: str | None) -> Json:
+    metadata = {"labels": {marks.HELD_FOR: name}, "annotations": {marks.REPLICAS: replicas}}
+    return {"metadata": {**metadata, "ownerReferences": references, **_version(pod)}}
 
 
 def _has_values(stored: Json, secret: Json) -> bool:

@@ -2,6 +2,7 @@
 
 Replacing a child never deletes the data that it holds. Kinds whose deletion would do that are not replaced. A
 StatefulSet is deleted with the policy Orphan, which keeps its claims whatever its retention policy says.
+`handover` takes care of its pods.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.retention import DATA
 
 STATEFUL_SET = ("apps", "StatefulSet")
+CLAIM = ("v1", "PersistentVolumeClaim")
 
 
 class Replacement(NamedTuple):

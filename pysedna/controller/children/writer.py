@@ -26,7 +26,7 @@ from informers import (
 )
 from informers.errors import RequestError
 from informers.objects.views import Json
-from pysedna.controller.children import fights, marks, plan
+from pysedna.controller.children import fights, handover, marks, plan, secrets
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.marks import Adopt, ChildId, Owner, Relation
 from pysedna.controller.children.memory import Memory
@@ -75,6 +75,7 @@ class ChildWriter:
         self.errors: list[Exception] = []
         """What the writes of `with_backoff` have raised in this reconcile."""
         self.memory = memory
+        self.handover = handover.Handover(self)
         self._engine, self._attempt = engine, attempt
         self._resources: dict[tuple[str, str], Resource] = {}
         self._lock = threading.Lock()
@@ -109,6 +110,9 @@ class ChildWriter:
         finalizer = self._engine.finalizer  # keeps the owner until the reconciler has cleaned up
         if plan.needs_finalizer(self.owner, desired) and finalizer not in self.owner.obj.finalizers:
             self.change_owner(lambda owners, owner: add_finalizer(owners, owner, finalizer), quietly=True)
+        if outcome.stored is not None and secrets.may_be_rewritten(desired, outcome.stored):
+            trials = [resource.create(secrets.trial(self.owner, desired), dry_run=True) for _ in range(2)]
+            desired = secrets.with_admitted_values(desired, outcome.stored, *trials)
         for _ in range(_WRITES):
             if (write := plan.next_write(self.owner, desired, outcome.stored)) is None:
                 return
@@ -152,7 +156,7 @@ class ChildWriter:
         raise TemporaryError(f"{desired.id} could not be written, because another client keeps changing it")
 
     def remove(self, child: Object, decide: Callable[[Object], Write | None]) -> Object | None:
-        """Send the deletion or release that `decide` returns for `child`, or for a newer state. Return what is left."""
+        """Send the deletion or patch that `decide` returns for `child`, or for a newer state. Return what is left."""
 
         def write(current: Object | None) -> Object | None:
             if current is None or current.uid != child.uid:
@@ -199,6 +203,7 @@ class ChildWriter:
             self._check_takeover(stored, write.takes)
         if stored is None:
             self.memory.has_created = True
+            write = self.handover.with_replicas(desired, write) if handover.applies_to(desired) else write
         try:
             return write, self._send(desired.kind, desired.id, write)
         except RequestError as error:
@@ -224,6 +229,8 @@ class ChildWriter:
         if remedy.method == "delete":
             self.resource(desired.kind).patch(stored.key, {}, dry_run=True)
         self._check_valid(desired, stored)
+        if remedy.method == "delete" and handover.applies_to(desired):
+            self.handover.prepare(desired, stored)
         return remedy, self._send(desired.kind, desired.id, remedy)
 
     def _check_valid(self, desired: Desired, stored: Object) -> None:

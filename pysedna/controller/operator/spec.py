@@ -16,6 +16,8 @@ from pysedna.controller.children import causes
 from pysedna.controller.children.jobs import JOB
 from pysedna.controller.children.marks import Adopt, finalizer_of
 from pysedna.controller.children.order import CRD
+from pysedna.controller.children.replacement import CLAIM
+from pysedna.controller.children.secrets import is_generated
 from pysedna.controller.context import Context
 from pysedna.controller.operator.subject import has_status, is_custom
 from pysedna.controller.rbac.declarations import Permit, for_selected
@@ -76,7 +78,7 @@ class ReconcilerSpec:
         if (
             self.finalize is not None
             or self.former_finalizers
-            or any(self._is_noted(child, resources) for child in self.owns)
+            or any(self._is_noted(child, resources) or is_generated(child) for child in self.owns)
         ):
             yield for_selected(self.kind, options, ["patch"])
         for child in self.owns:
@@ -86,6 +88,9 @@ class ReconcilerSpec:
                 yield for_selected(child.kind, child, ["delete"])
             if self.reports_status and kind_of(child.kind) in causes.WORKLOADS:
                 yield from (Permit(kind, ["list"], child.namespaces) for kind in (causes.POD, causes.EVENT))
+            if child.replace and kind_of(child.kind) == ("apps/v1", "StatefulSet"):  # see `children.handover`
+                yield Permit(causes.POD, ["get", "list", "patch", "delete"], child.namespaces)
+                yield Permit(CLAIM, ["get", "patch"], child.namespaces)
 
     def _is_noted(self, child: Owns, resources: Resources) -> bool:
         """Whether such a child may give its owner a finalizer, or the record of completed Jobs."""

@@ -1,6 +1,8 @@
 """A child is replaced only for what its author has changed, whatever admission has done to it. On both clusters."""
 
-from collections.abc import Iterator
+import secrets
+from base64 import b64encode
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
@@ -104,6 +106,23 @@ def test_an_edit_that_cannot_be_undone_is_reported(app: App) -> None:
     with pytest.raises(TemporaryError, match="differs from its manifest"):
         app.apply([child(MAP, data={"a": "ours"})], replace=True)
     assert app.get(MAP)["data"] == {"a": "theirs"}
+
+
+@pytest.mark.parametrize("rewrite", [bytes.upper, lambda _: secrets.token_bytes()], ids=["repeatable", "random"])
+def test_an_immutable_secret_is_replaced_only_for_a_value_that_its_author_has_changed(
+    app: App, rewrite: Callable[[bytes], bytes]
+) -> None:
+    def mutate(obj: Json, _: object) -> None:
+        obj["data"]["token"] = b64encode(rewrite(b"placeholder")).decode()
+
+    def apply(user: str) -> Any:
+        app.apply([child(SECRET, immutable=True, stringData={"token": "placeholder", "user": user})], replace=True)
+        return app.get(SECRET).uid
+
+    manager = Manager(app.client, name=app.namespace, namespaces=[app.namespace])
+    manager.webhook(SECRET, default=mutate, operations=["CREATE"])
+    with local_webhooks(manager):
+        assert apply("ann") == apply("ann") != apply("bob")
 
 
 def test_no_annotation_depends_on_the_values_of_a_secret(app: App) -> None:

@@ -5,10 +5,10 @@ from typing import Any
 import pytest
 
 from informers import Object
-from pysedna.controller.children.replacement import replacement
-from tests.controller.children.apps import MAP, STATEFUL_SET, Json, child, definition, job, workload
-
-CLAIM = ("v1", "PersistentVolumeClaim")
+from pysedna.controller import TemporaryError
+from pysedna.controller.children.replacement import CLAIM, replacement
+from pysedna.testing import FakeClient
+from tests.controller.children.apps import MAP, STATEFUL_SET, App, Json, child, definition, job, workload
 
 
 def claim(name: str = "data", size: str = "1Gi") -> Json:
@@ -42,3 +42,17 @@ def test_the_effect_of_a_replacement(old: Json, new: Json, outcome: str, reason:
     effect = replacement(Object.from_dict(old), new)
     assert effect.outcome == outcome
     assert reason in effect.message
+
+
+def test_a_child_that_is_marked_to_be_kept_is_not_replaced() -> None:
+    app, metadata = App(FakeClient(definition())), {"name": "a", "annotations": {"pysedna.io/keep": "true"}}
+    app.apply([child(MAP, metadata=metadata, immutable=True, data={"a": "1"})], replace=True)
+    with pytest.raises(TemporaryError, match="because it is marked to be kept"):
+        app.apply([child(MAP, metadata=metadata, immutable=True, data={"a": "2"})], replace=True)
+
+
+def test_the_error_about_a_stateful_set_says_how_to_grow_a_volume() -> None:
+    app = App(FakeClient(definition()))
+    app.apply([database()])
+    with pytest.raises(TemporaryError, match=r"replace=True.*docs/howto/grow-a-volume\.md"):
+        app.apply([database(claim(size="2Gi"))])
