@@ -13,6 +13,7 @@ from pysedna import Child, Context, CustomResource, Manager, Owns, Status, crd
 
 class ShopSpec(msgspec.Struct):
     image: str
+    size: str = "10Gi"  # of the database's volume; it can grow, but not shrink
 
 
 class Shop(CustomResource):
@@ -33,7 +34,7 @@ def pod(shop: Shop, container: core.Container, restart: str = "Always") -> core.
 def reconcile(shop: Shop, context: Context) -> None:
     db, web = ({"shop": shop.name, "tier": tier} for tier in ("db", "web"))
     host, image = f"{shop.name}-db", shop.spec.image
-    size = core.VolumeResourceRequirements(requests={"storage": "10Gi"})
+    size = core.VolumeResourceRequirements(requests={"storage": shop.spec.size})
     disk = core.PersistentVolumeClaimSpec(accessModes=["ReadWriteOnce"], resources=size)
     postgres = core.Container("db", image="postgres:18", volumeMounts=[core.VolumeMount("/var/lib/postgresql", "data")])
     postgres.readinessProbe = core.Probe(tcpSocket=core.TCPSocketAction(5432))
@@ -56,4 +57,5 @@ def reconcile(shop: Shop, context: Context) -> None:
 
 def setup(manager: Manager) -> None:
     password = Owns(core.Secret, update=False, keep=True)  # written once, and outlives the Shop as the volume does
-    manager.reconciler(Shop, reconcile, owns=[password, core.Service, StatefulSet, Owns(Job, replace=True), Deployment])
+    database, migration = Owns(StatefulSet, replace=True), Owns(Job, replace=True)
+    manager.reconciler(Shop, reconcile, owns=[password, core.Service, database, migration, Deployment])

@@ -1,0 +1,180 @@
+"""Replacing a StatefulSet, beside its real controller and the garbage collector. The test plays the kubelet.
+
+Each reconcile is that of a newly started operator, so it is also killed after the deletion and after the creation.
+"""
+
+from __future__ import annotations
+
+import re
+import runpy
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from informers import NotFoundError
+from pysedna.controller import TemporaryError
+from pysedna.controller.children.marks import HELD_FOR
+from pysedna.controller.children.replacement import CLAIM
+from pysedna.testing import ControlPlane, reconcile_once
+from tests.controller.children.apps import APP, MAP, POD, STATEFUL_SET, App, Json, child, condition, definition
+from tests.controller.children.test_replacement import claim, database
+from tests.support.waiting import eventually
+
+pytestmark = pytest.mark.kube
+
+CONTROLLERS = ("statefulset", "garbage-collector", "serviceaccount", "persistentvolumeclaim-protection")
+DELETE = {"whenDeleted": "Delete", "whenScaled": "Delete"}
+OTHER_SELECTOR: Json = {"selector": {"matchLabels": {"app": "b"}}, "labels": {"app": "b"}}
+RUNNING = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
+
+
+@pytest.fixture(scope="module")
+def plane() -> Iterator[ControlPlane]:
+    with ControlPlane(controllers=[f"{name}-controller" for name in CONTROLLERS]) as plane:
+        plane.install_crds([definition()])
+        yield plane
+
+
+def manifest(*claims: Json, replicas: int | None = 2, **spec: Any) -> Json:
+    return database(*claims, replicas=replicas, persistentVolumeClaimRetentionPolicy=DELETE, **spec)
+
+
+class Database(App):
+    """An owner in a namespace of its own, with two running pods whose claims belong to their StatefulSet."""
+
+    def __init__(self, plane: ControlPlane, kind: tuple[str, str] = APP) -> None:
+        namespace = plane.client.resource("v1", "Namespace").create({"metadata": {"generateName": "test-"}})
+        super().__init__(plane.client, namespace.name, kind)
+        self.roll_out(manifest())
+        self.pods, self.claims = self.uids(POD), self.uids(CLAIM)
+
+    def all(self, kind: tuple[str, str]) -> list[Any]:
+        return [*self.client.resource(kind).list(namespace=self.namespace)]
+
+    def uids(self, kind: tuple[str, str]) -> set[str]:
+        return {each.uid for each in self.all(kind) if not each.deletion_timestamp}
+
+    def step(self, new: Json) -> Any:
+        self.apply([new], replace=True)
+        return condition(self.get())
+
+    def roll_out(self, new: Json) -> None:
+        def is_done() -> bool:
+            for pod in self.all(POD):
+                with suppress(NotFoundError):
+                    self.client.resource(POD).patch(pod.key, {"status": RUNNING}, subresource="status")
+            ready, stored = self.step(new), self.get(STATEFUL_SET)
+            owned = [each for each in self.all(CLAIM) if stored and stored.uid in str(each.owner_references)]
+            return len(owned) >= 2 and (ready is None or ready["status"] == "True")
+
+        eventually(is_done, "the StatefulSet is ready and owns its claims", interval=0.1)
+
+    def stop_in_the_gap(self, new: Json) -> None:
+        self.step(new)
+        eventually(lambda: self.get(STATEFUL_SET) is None, "the StatefulSet is gone")
+
+
+@pytest.mark.parametrize(
+    ("new", "keeps_pods"),
+    [
+        pytest.param(manifest(claim(size="2Gi")), True, id="size"),
+        pytest.param(manifest(podManagementPolicy="Parallel"), True, id="podManagementPolicy"),
+        pytest.param(manifest(podManagementPolicy="Parallel", replicas=None), True, id="replicas left to a scaler"),
+        pytest.param(manifest(selector={"matchLabels": {"tier": "db"}}), True, id="selector that still matches"),
+        pytest.param(manifest(**OTHER_SELECTOR), False, id="selector"),
+        pytest.param(manifest(serviceName="db"), False, id="serviceName"),
+        pytest.param(manifest(claim(), claim("logs")), False, id="further volume"),
+    ],
+)
+def test_claims_survive_and_so_do_the_pods_that_fit(plane: ControlPlane, new: Json, keeps_pods: bool) -> None:
+    db = Database(plane)
+    db.stop_in_the_gap(new)
+    db.roll_out(new)
+    assert db.uids(CLAIM) >= db.claims
+    assert db.uids(POD) & db.pods == (db.pods if keeps_pods else set())
+    assert [(len(pod.owner_references), HELD_FOR in pod.labels) for pod in db.all(POD)] == [(1, False)] * 2
+
+
+def test_ready_says_what_each_step_waits_for(plane: ControlPlane) -> None:
+    def set_finalizers(kind: tuple[str, str], name: str, *finalizers: str) -> None:
+        db.client.resource(kind).patch(f"{db.namespace}/{name}", {"metadata": {"finalizers": finalizers}})
+
+    db, new = Database(plane), manifest(**OTHER_SELECTOR)
+    set_finalizers(STATEFUL_SET, "a", "example.com/slow")
+    set_finalizers(POD, "a-0", "example.com/slow")
+    db.step(new)
+    eventually(lambda: "orphan" not in db.get(STATEFUL_SET).finalizers, "its dependents are orphaned")
+    assert "it is being deleted" in db.step(new)["message"]
+    set_finalizers(STATEFUL_SET, "a")
+    for _ in range(2):
+        assert "the pod a-0 of its predecessor is terminating" in db.step(new)["message"]
+    set_finalizers(POD, "a-0")
+    db.roll_out(new)
+    assert db.uids(CLAIM) == db.claims
+
+
+def test_a_change_that_is_undone_in_the_gap_restarts_nothing(plane: ControlPlane) -> None:
+    db = Database(plane)
+    db.stop_in_the_gap(manifest(**OTHER_SELECTOR))
+    db.roll_out(manifest())
+    assert (db.uids(POD), db.uids(CLAIM)) == (db.pods, db.claims)
+
+
+def test_an_owner_that_is_deleted_in_the_gap_takes_the_pods_with_it(plane: ControlPlane) -> None:
+    db = Database(plane, MAP)  # the garbage collector needs up to 30 s to discover a custom kind
+    db.stop_in_the_gap(manifest(claim(size="2Gi")))
+    db.client.resource(MAP).delete(db.key)
+    eventually(lambda: not db.all(POD), "the pods are gone")
+    assert db.uids(CLAIM) == db.claims
+
+
+def test_a_pod_that_was_orphaned_by_hand_is_named_but_not_deleted(plane: ControlPlane) -> None:
+    db = Database(plane)
+    db.client.resource(STATEFUL_SET).delete(db.key, propagation="Orphan")
+    eventually(lambda: db.get(STATEFUL_SET) is None, "the StatefulSet is gone")
+    assert "cannot adopt the pod a-0, because the selector" in db.step(manifest(**OTHER_SELECTOR))["message"]
+    assert db.uids(POD) == db.pods
+
+
+def test_a_shop_grows_if_its_storage_class_allows_that_and_never_shrinks(plane: ControlPlane) -> None:
+    def resize(size: str) -> None:
+        shops.patch(key, {"spec": {"size": size}})
+        reconcile_once(example["setup"], client, key)
+
+    def state() -> tuple[str, str, str]:
+        stored = claims.get(claim_key)
+        return (
+            stored.uid,
+            client.resource(POD).get(f"{key}-db-0").uid,
+            stored["spec"]["resources"]["requests"]["storage"],
+        )
+
+    example, client = runpy.run_path(str(Path(__file__).parents[2] / "examples/shop.py")), plane.client
+    plane.install_crds([example["CRD"]])
+    key, claim_key = "default/books", "default/data-books-db-0"
+    shops, claims, sets = (
+        client.resource("example.com/v1", "Shop"),
+        client.resource(CLAIM),
+        client.resource(STATEFUL_SET),
+    )
+    classes = client.resource(kind := ("storage.k8s.io/v1", "StorageClass"))
+    classes.create(child(kind, "disks", provisioner="example.com/disks"))
+    shops.create({"metadata": {"name": "books", "namespace": "default"}, "spec": {"image": "shop:1"}})
+    resize("10Gi")
+    eventually(lambda: client.resource(POD).get(f"{key}-db-0"), retry_on=(NotFoundError,))
+    claims.patch(claim_key, {"spec": {"storageClassName": "disks"}})
+    claims.patch(claim_key, {"status": {"phase": "Bound"}}, subresource="status")
+    before, old = state(), sets.get(f"{key}-db").uid
+
+    for size, message in (("5Gi", "cannot shrink from 10Gi to 5Gi"), ("20Gi", "cannot grow to 20Gi: .*support resize")):
+        with pytest.raises(TemporaryError, match=message):
+            resize(size)
+        assert re.search(message, condition(shops.get(key))["message"])
+        assert (state(), sets.get(f"{key}-db").uid, sets.get(f"{key}-db").deletion_timestamp) == (before, old, None)
+
+    classes.patch("disks", {"allowVolumeExpansion": True})
+    eventually(lambda: resize("20Gi") or sets.get(f"{key}-db").uid != old, retry_on=(TemporaryError, NotFoundError))
+    assert state() == (*before[:2], "20Gi")
