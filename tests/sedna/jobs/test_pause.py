@@ -1,5 +1,6 @@
 """A paused job keeps its workers, says so, and goes on when it is released."""
 
+from pysedna.sedna.edge import Key
 from pysedna.sedna.edge.reports import _ROUND
 from pysedna.sedna.jobs import joint_inference, model
 from pysedna.testing import reconcile_once
@@ -51,6 +52,21 @@ def test_a_paused_model_is_not_reported_as_usable(running: FederatedScene) -> No
         running.cluster.patch(MODEL, name, patch)
         reconcile_once(model.setup, running.cluster.api, f"ns/{name}")
         assert running.cluster.all(MODEL)[0]["status"]["conditions"][0]["reason"] == reason
+
+
+def test_a_new_manager_tells_the_nodes_about_a_paused_learning_job(learning_scene: NewScene) -> None:
+    scene = learning_scene()
+    scene.references()
+    scene.create()
+    scene.pass_time(30)
+    scene.cluster.patch(scene.kind, "a", PAUSE)
+    scene.restart_manager()
+    scene.samples(1000)
+    scene.pass_time(300)
+    assert (scene.state(), scene.reason(), [*scene.pods()]) == ("Train/Ready", "Paused", ["a-inference-0"])
+    assert any(scene.claims.delivered_since(node, Key("incrementallearningjob", "ns", "a")) for node in scene.nodes)
+    scene.cluster.patch(scene.kind, "a", RELEASE)
+    scene.until(lambda: scene.state() == "Train/Running")
 
 
 def test_a_paused_learning_job_records_a_result_after_a_restart_but_starts_no_stage(learning_scene: NewScene) -> None:

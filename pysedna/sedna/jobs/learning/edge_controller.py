@@ -104,7 +104,7 @@ class LearningClaims:
     def reconcile(self, obj: dict[str, Any], context: Context, *, is_paused: bool = False) -> Result | None:
         """State which nodes have to know a job, unless its state is about to change.
 
-        A paused job is claimed too, or a new manager would drop its results. But no edit is sent, and no time runs.
+        A paused job is claimed too, so that its nodes keep knowing its state. But no edit is sent, and no time runs.
         """
         seen = Object.from_dict(obj)
         timer = self._timers.pop(seen.key, None)  # it goes on only if this reconcile gets to the end

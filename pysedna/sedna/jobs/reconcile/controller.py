@@ -154,7 +154,7 @@ class JobReconciler(Generic[S]):
         """Say in the status that a job is paused."""
         seen, now = Object.from_dict(obj), rfc3339(time.time())
         job = read_job(seen, self._kind.spec)
-        # The workers go on, and a new manager accepts their reports only after a claim. That must not send an edit.
+        # The workers go on, so a local controller that restarts must get the job again. It must not get an edit.
         if isinstance(job, Job) and job.status.get("observedGeneration") == job.generation:
             nodes = edge_nodes(take_over(self._snapshot(job, now, context)))
             self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in nodes})
