@@ -122,8 +122,7 @@ def command(**values: Any) -> None:
 def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple[list["Preview"], list[str]]:
     from pysedna.controller import Manager
     from pysedna.controller.diff.guard import restrict_process
-    from pysedna.controller.diff.report import Preview
-    from pysedna.controller.diff.runner import Runner, with_recording
+    from pysedna.controller.diff.runner import Runner
 
     restrict_process(dry_run, allow_side_effects=options.allow_side_effects)
     module, name = ControllerModule(options.controller), options.name or options.controller.default_name
@@ -134,7 +133,7 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
         module.add_to(manager)
         runner = Runner(manager, dry_run, lifespans=options.allow_side_effects)
         with runner.targets() as targets:
-            start = with_recording(Preview("Start of", "", str(options.controller)), dry_run.recording)
+            start = runner.start(str(options.controller))
             targets = _select(targets, options.objects)
             previews = [runner.preview(target) for target in _with_progress(targets, terminal)]
             others = runner.other_names(targets) if any(each.changes or each.error for each in previews) else []

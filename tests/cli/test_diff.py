@@ -20,6 +20,7 @@ from pysedna import Client
 
 EARLY = Client.from_environment()
 MAPS, SECRETS = ("v1", "ConfigMap"), ("v1", "Secret")
+TOKEN = EARLY.resource(SECRETS).get("default/api")["data"]["password"]
 
 def note(name):
     return {"metadata": {"name": name, "namespace": "default"}}
@@ -53,7 +54,7 @@ def reconcile(obj, context):
     result = ACTIONS[obj["metadata"]["name"]](context)
     return wait(result) if asyncio.iscoroutine(result) else None
 """
-PASSWORD = "correct-horse-battery"
+PASSWORD, TOKEN = "correct-horse-battery", "read-at-the-start"
 DRY = {
     "own-client": "Client.from_environment().resource(MAPS).create(note('a'))",
     "client-from-import": "EARLY.resource(MAPS).create(note('b'))",
@@ -61,6 +62,7 @@ DRY = {
     "asynchronous": "context.async_client.resource(MAPS).create(note('d'))",
     "collection": "context.client.resource(SECRETS).delete_collection(namespace='default')",
     "copy": "context.client.resource(MAPS).create(note('e') | {'data': {'url': 'pw=' + password(context)}})",
+    "copy-from-import": "context.client.resource(MAPS).create(note('f') | {'data': {'token': TOKEN}})",
     "rotate": "context.client.resource(SECRETS).patch('default/login', {'stringData': {'password': 'another-horse'}})",
 }
 REFUSED = {
@@ -102,8 +104,9 @@ def cluster() -> Iterator[LocalCluster]:
     with LocalCluster(nodes=()) as cluster:
         for name in (*DRY, *REFUSED, *FAILING):
             cluster.client.resource("v1", "ServiceAccount").create({"metadata": {"name": name, "namespace": "default"}})
-        secret = {"metadata": {"name": "login", "namespace": "default"}, "stringData": {"password": PASSWORD}}
-        cluster.client.resource("v1", "Secret").create(secret)
+        for name, value in (("login", PASSWORD), ("api", TOKEN)):
+            secret = {"metadata": {"name": name, "namespace": "default"}, "stringData": {"password": value}}
+            cluster.client.resource("v1", "Secret").create(secret)
         yield cluster
 
 
@@ -121,7 +124,7 @@ def test_whatever_the_function_does_is_a_dry_run_or_is_refused_and_no_secret_is_
     assert all(objects[name]["error"] for name in FAILING)
     assert (result.returncode, result.stderr, operator.version()) == (2, "", version)
     assert not (operator.folder / "touched").exists()
-    for value in (PASSWORD, "another-horse"):
+    for value in (PASSWORD, TOKEN, "another-horse"):
         assert value not in result.stdout
         assert base64.b64encode(value.encode()).decode() not in result.stdout
 

@@ -286,7 +286,9 @@ class ChildSet:
                 outcome.stored = get_live(self.writer.resource(child.kind), child.id.key)
             self.writer.converge(child, outcome, check=check)
             if outcome.stored is not None and self.writer.handover.is_due(child, outcome.stored):
-                outcome.waiting = outcome.waiting or self.writer.handover.finish(child, outcome.stored)
+                waiting = outcome.waiting or self.writer.handover.finish(child, outcome.stored)
+                if not self._attempt.dry_run:  # in which no pod is ever adopted
+                    outcome.waiting = waiting
         except (ApiError, TemporaryError) as error:
             if isinstance(error, KindNotFoundError) and child.id[:2] in self._definitions:
                 self.writer.delays.append(_DISCOVERY_SECONDS)

@@ -18,6 +18,7 @@ from informers.rest.request import Backend, Command, CommandResult, Request, yam
 from pysedna.controller.children import fields
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.diff.recording import NEW_VERSION, Entry, Recording, applied
+from pysedna.controller.reconcile.seen_secrets import SECRET
 from pysedna.controller.util.changes import merge_patch, rebase
 
 # Other subresources may reach into a pod or a node even with GET, as proxy does, or are not known to honor a dry run.
@@ -88,7 +89,7 @@ class DryRunBackend:
             self._dry_run.refuse(f"send the raw request {method} {path.partition('?')[0]}")
         response = self._backend.raw(method, path, query=query, body=body, headers=headers, timeout=timeout)
         if "/secrets" in path:
-            self._dry_run.recording.secrets.add(("v1", "Secret"), response)
+            self._dry_run.recording.secrets.add(SECRET, response)
         return response
 
     def call(self, request: Request, timeout: float | None) -> bytes:
@@ -177,7 +178,7 @@ class DryRunBackend:
         try:
             if entry.before is None:
                 return self._fetch(request, timeout)
-            # The object that it replaces is still there, so ask under another name of the same length.
+            # The object that it replaces is still there, so ask under another name. A longer one might be invalid.
             name = entry.before["metadata"]["name"]
             alias = f"{name[:-8]}x{uuid.uuid4().hex[:7]}"
             renamed = _with_body(request, body | {"metadata": body["metadata"] | {"name": alias}})

@@ -39,7 +39,7 @@ def effects(child: ChildId, entry: Entry) -> Iterator[Effect]:
         return
     elif entry.is_deleted and (child[:2] in DATA or (child[:2] == ("", "Secret") and entry.after is None)):
         yield Effect.DELETE_DATA
-    elif runs_pods(child) and child[:2] != JOB:
+    elif runs_pods(child) and child.group != "batch":
         old, new = entry.before["spec"], (entry.after or {}).get("spec", {})
         yield from _of_deletion(entry, old, new) if entry.is_deleted else _of_update(child.kind, old, new)
 

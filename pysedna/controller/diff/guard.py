@@ -12,6 +12,8 @@ from typing import Any
 from informers.rest.client import wrap_new_clients
 from pysedna.controller.diff.dry_run import DryRun
 
+WITHOUT_FLAG = "without --allow-side-effects"
+
 _CONNECTIONS = frozenset({"socket.connect", "socket.sendto", "socket.sendmsg"})
 _PROGRAMS = frozenset(
     {
@@ -35,10 +37,10 @@ def restrict_process(dry_run: DryRun, *, allow_side_effects: bool) -> None:
     def audit(event: str, arguments: tuple[Any, ...]) -> None:
         # The arguments of a program are not shown, because they may contain a password.
         if event in _PROGRAMS and not _is_in_client():
-            dry_run.refuse("start a subprocess")
+            dry_run.refuse(f"start a subprocess {WITHOUT_FLAG}")
         if event in _CONNECTIONS and not _is_in_client():
-            address = arguments[1]
-            dry_run.refuse(f"connect to {':'.join(map(str, address[:2])) if isinstance(address, tuple) else address}")
+            address = ":".join(map(str, arguments[1][:2])) if isinstance(arguments[1], tuple) else arguments[1]
+            dry_run.refuse(f"connect to {address} {WITHOUT_FLAG}")
 
     wrap_new_clients(dry_run.wrap)
     if not allow_side_effects:

@@ -12,21 +12,25 @@ from informers import ApiError, InformersError, Object, ResourceInfo
 from informers.errors import describe_exception
 from pysedna.controller.children import marks
 from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.pause import is_paused
-from pysedna.controller.diff.changes import Change, change_of, refusal_of
+from pysedna.controller.children.result import first_unready
+from pysedna.controller.diff.changes import Change, Redact, change_of, refusal_of
 from pysedna.controller.diff.dry_run import DryRun
-from pysedna.controller.diff.recording import Recording
+from pysedna.controller.diff.guard import WITHOUT_FLAG
+from pysedna.controller.diff.recording import NEW_VERSION, Entry, Recording
 from pysedna.controller.diff.report import Preview
 from pysedna.controller.errors import ControllerError
 from pysedna.controller.manager.manager import Manager, runtime_of
 from pysedna.controller.operator.reconciler import ObjectReconciler
 from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.controller import Controller
+from pysedna.controller.reconcile.seen_secrets import SECRET
 from pysedna.controller.tasks import ObjectTasks
 
 _SYNC_SECONDS = 120.0
 _RECONCILE_SECONDS = 60.0  # a function that waits for one of its writes to take effect would never return
-_NOT_SHOWN = (("", "Event"), ("events.k8s.io", "Event"))
+_EVENTS = (("", "Event"), ("events.k8s.io", "Event"))
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +53,7 @@ class _ClosedLifespans(dict[Any, Any]):
         self._dry_run = dry_run
 
     def __missing__(self, lifespan: object) -> NoReturn:
-        self._dry_run.refuse(f"use the lifespan {getattr(lifespan, '__name__', lifespan)}")
+        self._dry_run.refuse(f"use the lifespan {getattr(lifespan, '__name__', lifespan)} {WITHOUT_FLAG}")
 
 
 class Runner:
@@ -58,6 +62,7 @@ class Runner:
     def __init__(self, manager: Manager, dry_run: DryRun, *, lifespans: bool) -> None:
         self._manager, self._dry_run, self._runtime = manager, dry_run, runtime_of(manager)
         self._lifespans = self._runtime.values if lifespans else _ClosedLifespans(dry_run)
+        self._known_secrets: dict[str, Any] = {}
         if not lifespans:
             self._runtime.lifespans.clear()
         self._controllers = [each for each in manager.controllers() if not isinstance(each.reconciler, ObjectTasks)]
@@ -66,6 +71,8 @@ class Runner:
     def targets(self) -> Iterator[list[Target]]:
         """Fill the caches, and yield the objects to preview. Raises InformersError if a cache cannot be filled."""
         with self._runtime.opened(), self._manager.informers:
+            # The module or a lifespan may have read a Secret, and kept its values for all reconciles.
+            self._known_secrets = {"stringData": {value: value for value in self._dry_run.recording.secrets.values()}}
             self._manager.informers.start()
             found: dict[str, Target] = {}
             for controller in self._controllers:
@@ -82,9 +89,15 @@ class Runner:
                     raise ControllerError(f"{unreadable} objects of the kind {controller.kind[1]} cannot be read")
             yield sorted(found.values(), key=lambda target: (target.info.kind, target.obj.key))
 
+    def start(self, source: str) -> Preview:
+        """Return what the import of `source`, its setup and its lifespans would do. Call it before `preview`."""
+        recording = self._dry_run.recording
+        return _with_recording(Preview("Module", "", source), recording, recording.secrets.redactor())
+
     def preview(self, target: Target) -> Preview:
         """Reconcile one object. What its functions raise becomes the error of the result."""
         recording = self._dry_run.recording = Recording()
+        recording.secrets.add(SECRET, self._known_secrets)
         result = Preview(target.info.kind, *target.obj.key, is_paused(target.obj))
         children: list[ChildSet] = []
         for controller in target.controllers:
@@ -96,14 +109,17 @@ class Runner:
                     result = replace(result, error=_describe(error))
             finally:
                 attempt.close()
-        result = with_recording(result, recording)
+        # The name of a child is no secret, even if a Secret has it as a host name.
+        redact = recording.secrets.redactor(public={child.key.name for each in children for child in each.outcomes})
+        result = _with_recording(result, recording, redact)
         if result.changes and any(each.outcomes and not each.is_complete for each in children):
             result = replace(result, note="the function did not name all children, so more may change")
-        unwritten = [change for each in children for change in _unwritten(each, recording)]
+        unwritten = [change for each in children for change in _unwritten(each, recording, redact)]
         return replace(result, changes=(*result.changes, *unwritten))
 
     def other_names(self, targets: Sequence[Target]) -> list[str]:
         """Return the reconcilers whose names are on the children of objects that have no child with one of ours."""
+        self._dry_run.recording = Recording()  # or the lists would include the children that were only previewed
         names: dict[str, set[str]] = {target.obj.uid: set() for target in targets}
         ours = {each.name for each in self._controllers}
         for controller in self._controllers:
@@ -132,13 +148,18 @@ class Runner:
         return attempt
 
 
-def with_recording(preview: Preview, recording: Recording) -> Preview:
+def _with_recording(preview: Preview, recording: Recording, redact: Redact) -> Preview:
     """Return `preview` with the changes and the refusals of `recording`."""
-    redact = recording.secrets.redactor()
-    entries = [(child, entry) for child, entry in [*recording.entries.items()] if child[:2] not in _NOT_SHOWN]
+    entries = [(child, entry) for child, entry in [*recording.entries.items()] if _is_shown(child, entry)]
     changes = [change for child, entry in entries if (change := change_of(child, entry, redact))]
     error = f"it tried to {recording.refusals[0]}" if recording.refusals else preview.error
     return replace(preview, changes=tuple(changes), error=redact(error))
+
+
+def _is_shown(child: ChildId, entry: Entry) -> bool:
+    """Leave out Events, and the pods that are held only until their StatefulSet has been replaced."""
+    is_held = child.kind == "Pod" and marks.HELD_FOR in (entry.after or {}).get("metadata", {}).get("labels", {})
+    return child[:2] not in _EVENTS and not is_held
 
 
 def _reconcile(controller: Controller, obj: Object, attempt: Attempt, children: list[ChildSet]) -> None:
@@ -151,18 +172,27 @@ def _reconcile(controller: Controller, obj: Object, attempt: Attempt, children: 
         if (run := handler.new_run(obj.key, attempt)) is not None:
             children.append(run.children)
             run.preview()
-            # With check=False, a failed deletion has not raised, and has no outcome.
-            for error in set(run.children.writer.errors) - {each.error for each in run.children.outcomes.values()}:
-                raise error
+            _check_finished(run.children)
     elif is_paused(obj):  # such a function checks the annotation itself, and would do nothing
         raise ControllerError(f"it is paused, and {controller.name} was not added with manager.reconciler")
     elif inspect.isawaitable(result := handler(obj.key, attempt)):
         attempt.run_coroutine(result, attempt)
 
 
-def _unwritten(children: ChildSet, recording: Recording) -> Iterator[Change]:
+def _check_finished(children: ChildSet) -> None:
+    """Raise if a function that has returned may have more to do than we have seen."""
+    outcomes = children.outcomes.values()
+    # With check=False, a failed deletion has not raised, and has no outcome.
+    if errors := [error for error in children.writer.errors if all(error is not each.error for each in outcomes)]:
+        raise errors[0]
+    # `Children.ready` is true in a dry run, but the function may have looked at the status of a child instead.
+    unchanged = [each for each in outcomes if each.stored is not None and each.stored.resource_version != NEW_VERSION]
+    if not children.is_complete and (unready := first_unready(unchanged)):
+        raise ControllerError(f"the function did not name all children, and may be waiting for {unready[0]}")
+
+
+def _unwritten(children: ChildSet, recording: Recording, redact: Redact) -> Iterator[Change]:
     """Yield the children that would stay as they are, although the function wants something else."""
-    redact = recording.secrets.redactor()
     for child, outcome in children.outcomes.items():
         if outcome.error is not None:
             yield refusal_of(child, recording.rejected.get(child), str(outcome.error), redact)

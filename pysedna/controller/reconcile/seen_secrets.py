@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import threading
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -51,9 +51,9 @@ class SeenSecrets:
         """Return `text` without credentials and these values, and without lone surrogates, which JSON cannot carry."""
         return self.redactor()(text)
 
-    def redactor(self) -> Callable[[str], str]:
-        """Return `redact` for many texts. It knows only the values that have been seen so far."""
-        values = self.values()
+    def redactor(self, public: Collection[str] = ()) -> Callable[[str], str]:
+        """Return `redact` for many texts. It removes the values seen so far, except those in `public`."""
+        values = self.values().difference(public)
         return lambda text: redact(text, values).encode(errors="backslashreplace").decode()
 
 

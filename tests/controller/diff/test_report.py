@@ -1,0 +1,108 @@
+"""The pure parts of a preview: fields, effects, groups, the summary, and their text."""
+
+from typing import Any
+
+import click
+import pytest
+
+from informers import ObjectKey
+from pysedna.cli.diff import render
+from pysedna.controller.children.marks import ChildId
+from pysedna.controller.diff.changes import Change, Field, change_of, differences
+from pysedna.controller.diff.effects import Effect, effects
+from pysedna.controller.diff.recording import Entry, applied
+from pysedna.controller.diff.report import Preview, group, summarize
+
+KEY = ObjectKey("default", "a")
+A, B = {"name": "a", "value": 1}, {"name": "b", "value": 2}
+OLD, NEW = {"template": 1, "replicas": 2}, {"template": 2, "replicas": 2}
+CLAIMS = OLD | {"volumeClaimTemplates": [{}], "persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"}}
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "expected"),
+    [
+        ({"a": {"b": 1, "c": 2}}, {"a": {"b": 3, "c": 2}}, [("a.b", 1, 3)]),
+        ({"a": {}}, {"a": {"x.io/y": "1"}}, [("a[x.io/y]", None, "1")]),
+        ({"env": [B]}, {"env": [A, B]}, [("env[a]", None, A)]),
+        ({"env": [A, B]}, {"env": [B, A]}, [("env (order)", ["a", "b"], ["b", "a"])]),
+        ({"ports": [{"port": 1}]}, {"ports": [{"port": 2}]}, [("ports[0].port", 1, 2)]),
+        ({"args": ["a"]}, {"args": ["a", "b"]}, [("args", ["a"], ["a", "b"])]),
+    ],
+)
+def test_a_difference_is_the_smallest_part_that_has_changed(old: Any, new: Any, expected: list[Any]) -> None:
+    assert [*differences(old, new)] == [Field(*each) for each in expected]
+
+
+@pytest.mark.parametrize(
+    ("kind", "old", "new", "is_deleted", "expected"),
+    [
+        ("apps/Deployment", OLD, NEW, False, [Effect.RESTART]),
+        ("apps/Deployment", OLD, OLD | {"replicas": 3}, False, []),
+        ("apps/Deployment", OLD, NEW | {"paused": True}, False, []),
+        ("apps/Deployment", OLD, NEW | {"replicas": 0}, False, [Effect.STOP]),
+        ("apps/Deployment", OLD, OLD, True, [Effect.RESTART]),
+        ("apps/StatefulSet", OLD, NEW | {"updateStrategy": {"type": "OnDelete"}}, False, []),
+        ("apps/StatefulSet", CLAIMS, CLAIMS | {"replicas": 1}, False, [Effect.STOP, Effect.DELETE_DATA]),
+        ("apps/StatefulSet", CLAIMS, None, True, [Effect.STOP, Effect.KEEP_CLAIMS]),
+        ("batch/Job", None, NEW, False, [Effect.RUN]),
+        ("batch/Job", OLD, NEW, True, [Effect.RUN_AGAIN]),
+        ("batch/CronJob", {}, None, True, []),
+        ("/PersistentVolumeClaim", {}, None, True, [Effect.DELETE_DATA]),
+        ("example.com/Deployment", OLD, NEW, False, []),
+    ],
+)
+def test_effects(kind: str, old: Any, new: Any, is_deleted: bool, expected: list[Effect]) -> None:
+    before, after = (None if spec is None else {"spec": spec} for spec in (old, new))
+    assert [*effects(ChildId(*kind.split("/"), KEY), Entry(before, after, is_deleted))] == expected  # type: ignore[call-arg]
+
+
+@pytest.mark.parametrize("before", [None, {"metadata": {"name": "a"}}], ids=["created", "changed"])
+def test_a_secret_shows_only_its_keys_even_in_its_annotations(before: Any) -> None:
+    copies = {"kubectl.kubernetes.io/last-applied-configuration": "hunter", "example.com/original": "hunter"}
+    after = {"metadata": {"name": "a", "annotations": copies}, "data": {"pin": "hunter"}, "stringData": {"b": "hunter"}}
+    text = repr(change_of(ChildId("", "Secret", KEY), Entry(before, after), str))
+    assert "pin" in text
+    assert "hunter" not in text
+
+
+def test_an_apply_removes_only_what_nobody_else_manages() -> None:
+    a, b = 'k:{"name":"a"}', 'k:{"name":"b"}'
+    ours, theirs = {"f:old": {}, "f:env": {a: {".": {}, "f:name": {}, "f:value": {}}}}, {"f:env": {b: {".": {}}}}
+    stored, manifest = {"old": 1, "default": 2, "env": [A, B]}, {"env": [{"name": "a"}]}
+    assert applied(stored, manifest, ours, theirs) == {"default": 2, "env": [{"name": "a"}, B]}
+
+
+def shop(name: str, image: str = "db:2", **options: Any) -> Preview:
+    fields = (Field("image", "db:1", image), Field("host", None, f"{name}-db.ns-{name}"))
+    change = Change("change", "StatefulSet", f"ns-{name}", f"{name}-db", (Effect.RESTART,), fields)
+    return Preview("Shop", f"ns-{name}", name, changes=(change,), **options)
+
+
+def test_changes_that_differ_only_in_the_names_of_their_objects_form_a_group() -> None:
+    previews = [shop("a"), shop("b", "db:3"), Preview("Shop", "", "c"), shop("d", paused=True)]
+    assert [[each.name for each in members] for members in group(previews)] == [["a", "d"], ["b"]]
+
+
+@pytest.mark.parametrize(
+    ("preview", "code"),
+    [
+        (Preview("Shop", "", "a", paused=True), 0),
+        (Preview("Shop", "", "a", changes=(Change("held", "Job", "", "a"),)), 0),
+        (shop("a"), 1),
+        (Preview("Shop", "", "a", changes=(Change("refused", "Job", "", "a"),)), 2),
+        (Preview("Shop", "", "a", error="it failed"), 2),
+    ],
+)
+def test_exit_codes(preview: Preview, code: int) -> None:
+    assert summarize([Preview("Shop", "", "unchanged"), preview]).exit_code == code
+
+
+def test_the_text_begins_with_the_warnings_and_shows_the_changed_lines_of_a_file() -> None:
+    old = "\n".join("abcdefg")
+    change = Change("change", "ConfigMap", "", "a", fields=(Field("data.file", old, old.replace("f", "F")),))
+    previews = [Preview("Shop", "", name, name == "b", (change,)) for name in "xb"]
+    assert click.unstyle("\n".join(render(previews, ["another name"], summarize(previews)))).splitlines() == [
+        *("warning: another name", "", "Shop x", "  the same for b (paused)", "  change ConfigMap a", "    data.file"),
+        *("        d", "        e", "      - f", "      + F", "        g", "", "2 objects: 2 change, 1 is paused"),
+    ]

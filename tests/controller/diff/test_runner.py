@@ -1,0 +1,235 @@
+"""What a preview shows for one object, on both clusters."""
+
+import secrets
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+import pytest
+
+from informers import AlreadyExistsError, Client
+from pysedna import Context, Manager, Owns
+from pysedna.controller import CacheOptions
+from pysedna.controller.diff.changes import Field
+from pysedna.controller.diff.dry_run import DryRun
+from pysedna.controller.diff.report import Preview
+from pysedna.controller.diff.runner import Runner
+from pysedna.controller.util.ownership import owner_reference
+from pysedna.testing import Cluster, reconcile_once
+from tests.controller.diff.previewing import (
+    CONFIG_MAP,
+    DEPLOYMENT,
+    NAMESPACE,
+    OWNER,
+    SECRET,
+    STATEFUL_SET,
+    Json,
+    child,
+    preview,
+    workload,
+)
+
+CRD, GADGET = ("apiextensions.k8s.io/v1", "CustomResourceDefinition"), ("diff.example.com/v1", "Gadget")
+PAUSED = {"metadata": {"annotations": {"pysedna.io/paused": "true"}}}
+ONLY_REAL = pytest.mark.parametrize("cluster", [pytest.param("real", marks=pytest.mark.kube)], indirect=True)
+Function = Callable[[Context], object]
+
+
+class Site:
+    """An owner in a namespace of its own."""
+
+    def __init__(self, client: Client, namespace: str) -> None:
+        self.client, self.namespace = client, namespace
+        self.owns: list[Any] = [CONFIG_MAP, SECRET, DEPLOYMENT, Owns(STATEFUL_SET, replace=True)]
+        client.resource(OWNER).create(child(OWNER, "site", namespace))
+
+    def setup(self, function: Function) -> Callable[[Manager], object]:
+        def reconcile(owner: Json, context: Context) -> None:
+            function(context)
+
+        only_ours = CacheOptions(namespaces=[self.namespace], fields="metadata.name=site")
+        return lambda manager: manager.reconciler(OWNER, reconcile, owns=self.owns, cache=only_ours)
+
+    def run(self, function: Function) -> None:
+        reconcile_once(self.setup(function), self.client, f"{self.namespace}/site", rbac=False)
+
+    def preview(self, function: Function) -> Preview:
+        return preview(self.setup(function), self.client)
+
+
+@pytest.fixture
+def site(cluster: Cluster, namespace: str) -> Site:
+    return Site(cluster.client, namespace)
+
+
+def children(*stages: list[Json]) -> Function:
+    return lambda context: context.apply_children(*stages)
+
+
+def outline(result: Preview) -> list[str]:
+    assert not result.error
+    return [", ".join([f"{each.action} {each.kind} {each.name}", *each.effects]) for each in result.changes]
+
+
+def test_a_generated_password_that_is_never_updated_shows_nothing(site: Site) -> None:
+    def function(context: Context) -> None:
+        context.apply_children([child(SECRET, "login", stringData={"password": secrets.token_hex()})])
+
+    site.owns = [Owns(SECRET, update=False)]
+    site.run(function)
+    assert outline(site.preview(function)) == []
+
+
+def test_stages_are_shown_behind_one_that_is_not_ready(site: Site) -> None:
+    first, second = [child(DEPLOYMENT, "web", spec=workload("web", "web:1"))], [child(CONFIG_MAP, "late")]
+    site.run(children(first, second))
+    assert outline(site.preview(children(first, second))) == ["create ConfigMap late"]
+
+
+def test_a_function_that_stops_at_an_unready_child_is_not_previewed(site: Site) -> None:
+    def function(context: Context) -> None:
+        context.apply_children([child(DEPLOYMENT, "web", spec=workload("web", "web:1"))], prune=False)
+
+    assert "did not name all children" in site.preview(function).note
+    site.run(function)
+    assert "may be waiting for Deployment" in site.preview(function).error
+
+
+def test_children_are_new_if_their_namespace_or_crd_does_not_exist_yet(site: Site) -> None:
+    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
+    names = {"kind": "Gadget", "plural": "gadgets"}
+    spec = {"group": "diff.example.com", "names": names, "scope": "Namespaced", "versions": [version]}
+    site.owns = [CRD, GADGET, NAMESPACE, SECRET]
+    desired = [child(CRD, "gadgets.diff.example.com", spec=spec), child(NAMESPACE, "fresh")]
+    desired += [child(SECRET, "login", "fresh"), child(GADGET, "first", "fresh")]
+    assert outline(site.preview(children(desired))) == [f"create {c['kind']} {c['metadata']['name']}" for c in desired]
+
+
+@pytest.mark.parametrize(
+    "read",
+    [
+        lambda context, key: context.get(SECRET, key).resource_version,
+        lambda context, key: str(len(context.get(SECRET, key)["data"]["password"])),
+        lambda context, key: str(len(context.list(SECRET, namespace=key.namespace)[0]["data"]["password"])),
+    ],
+    ids=["resourceVersion", "get", "list"],
+)
+def test_a_checksum_of_a_changed_secret_restarts_the_pods(site: Site, read: Callable[..., str]) -> None:
+    def version(password: str) -> Function:
+        def function(context: Context) -> None:
+            login = context.apply_children([child(SECRET, "login", stringData={"password": password})], prune=False)
+            spec = workload("web", "web:1", {"checksum": read(context, login[SECRET].key)})
+            context.apply_children([child(DEPLOYMENT, "web", spec=spec)])
+
+        return function
+
+    site.run(version("first-password"))
+    assert outline(site.preview(version("first-password"))) == []
+    result = site.preview(version("a-much-longer-password"))
+    assert outline(result) == ["change Secret login", "change Deployment web, pods restart"]
+    assert result.changes[0].fields == (Field("data.password", "(hidden)", "(hidden)"),)
+
+
+def test_a_paused_object_is_previewed_but_a_paused_child_is_held(site: Site) -> None:
+    site.run(children([child(CONFIG_MAP, name, data={"a": "1"}) for name in ("free", "repaired", "surplus")]))
+    site.client.resource(OWNER).patch(f"{site.namespace}/site", PAUSED)
+    for name in ("repaired", "surplus"):
+        site.client.resource(CONFIG_MAP).patch(f"{site.namespace}/{name}", PAUSED)
+    result = site.preview(children([child(CONFIG_MAP, name, data={"a": "2"}) for name in ("free", "repaired")]))
+    assert result.paused
+    assert outline(result) == ["change ConfigMap free", "held ConfigMap repaired", "held ConfigMap surplus"]
+
+
+def database(size: str = "1Gi", image: str = "db:1", service: str = "db") -> Function:
+    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
+    spec = workload("db", image) | {
+        "serviceName": service,
+        "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": claim}],
+        "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"},
+    }
+    return children([child(STATEFUL_SET, "db", spec=spec)])
+
+
+def test_the_outcomes_for_a_stateful_set_are_told_apart(site: Site) -> None:
+    site.run(database())
+    stored = site.client.resource(STATEFUL_SET).get(f"{site.namespace}/db")
+    template = stored.to_dict()["spec"]["template"]
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data-db-0"}}]
+    metadata = {"name": "db-0", "namespace": site.namespace, "ownerReferences": [owner_reference(stored)]}
+    pod = {
+        "metadata": template["metadata"] | metadata,
+        "spec": template["spec"] | {"subdomain": "db", "volumes": volumes},
+    }
+    with suppress(AlreadyExistsError):  # not every cluster runs the StatefulSet controller
+        site.client.resource("v1", "Pod").create(pod)
+    for function, expected in [
+        (database(size="2Gi"), "replace StatefulSet db, pods keep running, claims are kept"),
+        (database(size="2Gi", image="db:2"), "replace StatefulSet db, pods restart, claims are kept"),
+        (
+            database(service="peers"),
+            "delete Pod db-0, pods stop; replace StatefulSet db, pods restart, claims are kept",
+        ),
+        (database(size="1Mi"), "refused StatefulSet db"),
+        (children([]), "delete StatefulSet db, pods stop, data is deleted"),
+    ]:
+        assert "; ".join(outline(site.preview(function))) == expected
+
+
+@ONLY_REAL
+@pytest.mark.parametrize(
+    ("can_grow", "expected"),
+    [
+        (
+            True,
+            ["change PersistentVolumeClaim data-db-0", "replace StatefulSet db, pods keep running, claims are kept"],
+        ),
+        (False, ["refused StatefulSet db"]),
+    ],
+)
+def test_the_storage_class_decides_whether_a_claim_grows(site: Site, can_grow: bool, expected: list[str]) -> None:
+    kind, claims = ("storage.k8s.io/v1", "StorageClass"), site.client.resource("v1", "PersistentVolumeClaim")
+    site.client.resource(kind).create(child(kind, site.namespace, provisioner="a.b/c", allowVolumeExpansion=can_grow))
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    metadata = {"name": "data-db-0", "namespace": site.namespace}
+    claim = claims.create({"metadata": metadata, "spec": spec | {"storageClassName": site.namespace}})
+    claims.patch(claim.key, {"status": {"phase": "Bound"}}, subresource="status")
+    site.run(database())
+    assert outline(site.preview(database(size="2Gi"))) == expected
+    site.client.resource(kind).delete(site.namespace)
+
+
+@ONLY_REAL
+def test_subresources_and_generated_names_are_dry_runs_too(site: Site) -> None:
+    pods, deployments = site.client.resource("v1", "Pod"), site.client.resource(DEPLOYMENT)
+    pod = pods.create(child(("v1", "Pod"), "one", site.namespace, spec=workload("a", "a:1")["template"]["spec"]))
+    web = deployments.create(child(DEPLOYMENT, "web", site.namespace, spec=workload("web", "web:1")))
+
+    def function(context: Context) -> None:
+        eviction = child(("policy/v1", "Eviction"), "one", site.namespace, deleteOptions={"gracePeriodSeconds": 0})
+        context.client.resource("v1", "Pod").create(eviction, subresource="eviction")
+        context.client.resource(DEPLOYMENT).patch(web.key, {"spec": {"replicas": 0}}, subresource="scale")
+        context.client.resource(CONFIG_MAP).create({"metadata": {"generateName": "a-", "namespace": site.namespace}})
+
+    expected = ["delete Pod one, pods stop", "change Deployment web, pods stop", "create ConfigMap a-*"]
+    assert outline(site.preview(function)) == expected
+    assert (pods.get(pod.key).deletion_timestamp, deployments.get(web.key).generation) == (None, 1)
+
+
+def test_an_object_that_waits_for_our_finalizer_is_not_previewed(site: Site) -> None:
+    owners, key = site.client.resource(OWNER), f"{site.namespace}/site"
+    owners.patch(key, {"metadata": {"finalizers": ["pysedna.io/test.serviceaccount"]}})
+    owners.delete(key)
+    assert "does not finalize" in site.preview(children([])).error
+    owners.patch(key, {"metadata": {"finalizers": None}})
+
+
+@pytest.mark.parametrize(("name", "others"), [("test", []), ("renamed", ["test.serviceaccount"])])
+def test_another_name_on_the_children_is_found(site: Site, name: str, others: list[str]) -> None:
+    site.run(children([child(CONFIG_MAP, "settings")]))
+    function, dry_run = children([child(CONFIG_MAP, "renamed")]), DryRun()
+    manager = Manager(site.client.wrap(dry_run.wrap), name=name, http=None)
+    site.setup(function)(manager)
+    runner = Runner(manager, dry_run, lifespans=False)
+    with runner.targets() as targets:
+        runner.preview(targets[0])
+        assert runner.other_names(targets) == others
