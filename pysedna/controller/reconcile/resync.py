@@ -16,7 +16,6 @@ from informers import ObjectKey
 
 _JITTER = 0.1  # as in controller-runtime
 _SCANS = 500  # per period
-_SCAN_SECONDS = 2.0  # at most between two scans
 
 
 class Resync:
@@ -29,6 +28,7 @@ class Resync:
         self._period, self._now = period or math.inf, now
         self._lock = threading.Lock()
         self._due: dict[ObjectKey, float] = {}
+        self._early: set[ObjectKey] = set()  # the few that are due before their period ends, and cannot wait for a scan
         self._next_scan = -math.inf
         self._random = random.Random()
 
@@ -36,19 +36,22 @@ class Resync:
         """Remember a key whose reconcile begins. It is not due before `schedule` is called."""
         with self._lock:
             self._due[key] = math.inf
+            self._early.discard(key)
 
     def schedule(self, key: ObjectKey, within: float = math.inf) -> None:
         """Make a key due in about one period, or in `within` seconds if that is sooner, unless it was forgotten."""
         with self._lock:
             if key in self._due:
-                self._due[key] = self._now() + min(
-                    within, self._period * self._random.uniform(1 - _JITTER, 1 + _JITTER)
-                )
+                period = self._period * self._random.uniform(1 - _JITTER, 1 + _JITTER)
+                self._due[key] = self._now() + min(within, period)
+                if within < period:
+                    self._early.add(key)
 
     def forget(self, key: ObjectKey) -> None:
         """Drop the key of an object that is gone."""
         with self._lock:
             self._due.pop(key, None)
+            self._early.discard(key)
 
     def keys(self) -> list[ObjectKey]:
         """Return all keys, whether or not they are due."""
@@ -57,10 +60,10 @@ class Resync:
 
     def take_due(self) -> list[ObjectKey]:
         """Return the keys that have become due since the last call."""
-        if (now := self._now()) < self._next_scan:
-            return []
-        self._next_scan = now + min(self._period / _SCANS, _SCAN_SECONDS)
+        if scans_all := (now := self._now()) >= self._next_scan:
+            self._next_scan = now + self._period / _SCANS
         with self._lock:
-            keys = [key for key, due in self._due.items() if due <= now]
+            keys = [key for key in (self._due if scans_all else self._early) if self._due[key] <= now]
             self._due.update(dict.fromkeys(keys, math.inf))
+            self._early.difference_update(keys)
         return keys

@@ -207,3 +207,21 @@ def test_a_task_can_enqueue_while_the_cache_of_a_controller_is_catching_up(scene
     scene.settle()
     assert has_asked.wait(30)
     assert controller.queue.get(0) == KEY
+
+
+def test_an_early_key_is_due_on_time_without_a_look_at_the_others() -> None:
+    class Unscanned(dict[ObjectKey, float]):
+        def __iter__(self) -> Any:
+            raise AssertionError("all keys were scanned")
+
+        items = __iter__
+
+    clock = FakeClock()
+    resync = Resync(PERIOD, clock.now)
+    resync.take_due()
+    resync._due = Unscanned()
+    resync.suspend(KEY)
+    resync.schedule(KEY, within=15)
+    for expected in ([], [KEY], []):
+        clock.advance(10)
+        assert resync.take_due() == expected
