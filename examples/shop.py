@@ -26,6 +26,7 @@ CRD = crd(Shop, max_name_length=49)  # the name of a StatefulSet has at most 52 
 
 
 def pod(shop: Shop, container: core.Container, restart: str = "Always") -> core.PodTemplateSpec:
+    container.env = [core.EnvVar("PGHOST", f"{shop.name}-db")]
     container.envFrom = [core.EnvFromSource(secretRef=core.SecretEnvSource(shop.name))]
     labels = {"shop": shop.name, "tier": container.name}
     return core.PodTemplateSpec(ObjectMeta(labels=labels), core.PodSpec([container], restartPolicy=restart))
@@ -41,7 +42,7 @@ def reconcile(shop: Shop, context: Context) -> None:
     server = StatefulSetSpec(LabelSelector(matchLabels=db), pod(shop, postgres), serviceName=host)
     server.volumeClaimTemplates = [core.PersistentVolumeClaim(metadata=ObjectMeta(name="data"), spec=disk)]
     database: list[Child] = [
-        core.Secret(stringData={"PGHOST": host, "POSTGRES_PASSWORD": secrets.token_hex()}),
+        core.Secret(stringData={"POSTGRES_PASSWORD": secrets.token_hex()}),
         core.Service(metadata=ObjectMeta(name=host), spec=core.ServiceSpec(clusterIP="None", selector=db)),
         StatefulSet(metadata=ObjectMeta(name=host), spec=server),
     ]
