@@ -181,6 +181,7 @@ def command(
         wait = stack.enter_context(stop_signal())
         pods: PodSource
         checks: dict[str, Check] = {"realtime": lambda: budget.problem() or delays}
+        record: Callable[..., None]
         if pods_file:
             pods, record = FilePods(pods_file, ceilings), lambda *event: None
         else:

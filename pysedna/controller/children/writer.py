@@ -297,7 +297,8 @@ class ChildWriter:
     def _report(self, child: ChildId, write: Write) -> None:
         self.log(logging.INFO, "%s %s (%s)", write.verb, child, write.cause)
         if write.method == "delete":
-            self._attempt.recorder.event(self.owner.obj, "Normal", "ChildDeleted", f"deleted {child} ({write.cause})")
+            message = f"deleted {child} ({write.cause})"
+            self._attempt.recorder.event(self.owner.obj, "Normal", "ChildDeleted", message, log=False)
 
     def _count(self, child: ChildId, write: Write) -> None:
         if self.memory.fights.count(self.owner, child, write):
@@ -305,8 +306,9 @@ class ChildWriter:
 
     def warn(self, reason: str, message: str) -> None:
         """Log a warning about the owner, and record it as an event."""
+        # The recorder would not log it if the owner's earlier failures have used up the rate limit of its events.
         self.log(logging.WARNING, "%s: %s", reason, message)
-        self._attempt.recorder.event(self.owner.obj, "Warning", reason, message)
+        self._attempt.recorder.event(self.owner.obj, "Warning", reason, message, log=False)
 
     def log(self, level: int, message: str, *arguments: Any) -> None:
         """Log a line that starts with the kind and the key of the owner."""

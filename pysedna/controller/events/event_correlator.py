@@ -39,6 +39,7 @@ class EventRecord:
     type: EventType
     reason: str
     message: str
+    log: bool = True
 
     @property
     def namespace(self) -> str:

@@ -56,20 +56,21 @@ class EventRecorder:
         self.component = component
         self._submit = submit
 
-    def event(self, obj: object, type: EventType, reason: str, message: str) -> None:
+    def event(self, obj: object, type: EventType, reason: str, message: str, *, log: bool = True) -> None:
         """Record an event about an object. Never blocks.
 
         :param obj: an `informers.Object`, a model, or a dict with apiVersion, kind and metadata
         :param type: "Normal" or "Warning"
         :param reason: a CamelCase word for programs
         :param message: a sentence for people; credentials are removed from it (`informers.redaction`)
+        :param log: whether to log it too, unless it is rate limited; False if the caller has done that
         :raises ValueError: `type` is another one, or `obj` has no kind or name
         """
         expect(isinstance(obj, Mapping) or is_kind(obj.__class__), "obj", "an informers.Object, a model or a dict", obj)
         if type not in TYPES:
             raise ValueError(f"type must be {' or '.join(TYPES)}, not {type!r}")
         involved = involved_object(obj if isinstance(obj, Mapping) else to_json(obj))
-        self._submit(EventRecord(self.component, involved, type, reason, redact(message)))
+        self._submit(EventRecord(self.component, involved, type, reason, redact(message), log))
 
 
 class EventBroadcaster:
@@ -152,7 +153,8 @@ class EventBroadcaster:
         if write is None:
             self._results.labels("held_back").inc()
             return
-        _log_event(event, repeated=write.patch is not None)
+        if event.log:
+            _log_event(event, repeated=write.patch is not None)
         for attempt in range(TRIES):
             try:
                 self._results.labels(self._write(write)).inc()

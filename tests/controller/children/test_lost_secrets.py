@@ -53,6 +53,20 @@ def test_a_further_secret_and_one_from_a_backup_are_not_reported(app: App, caplo
     assert "SecretRecreated" not in caplog.text
 
 
+@pytest.mark.parametrize(("is_restored", "has_secret"), [(True, True), (False, True), (True, False)])
+def test_a_new_owner_warns_only_of_new_values(
+    app: App, caplog: pytest.LogCaptureFixture, is_restored: bool, has_secret: bool
+) -> None:
+    app.apply([PASSWORD], update=False, keep=True)
+    metadata = {"name": "a", "namespace": "default", "annotations": dict(app.get().annotations) if is_restored else {}}
+    app.client.resource(APP).delete(app.key)
+    if not has_secret:
+        app.client.resource(SECRET).delete(app.key)
+    app.client.resource(APP).create({"metadata": metadata})
+    app.apply([PASSWORD], update=False, keep=True)
+    assert ("SecretRecreated" in caplog.text) != has_secret
+
+
 def test_a_secret_is_forgotten_when_it_is_no_longer_desired(app: App) -> None:
     app.apply([PASSWORD], update=False)
     assert SECRETS in str(app.get().annotations)

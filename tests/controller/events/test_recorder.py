@@ -74,6 +74,7 @@ def test_each_event_is_logged_once_at_the_level_of_its_type(
     recorder = manager.recorder("tester")
     running = run(manager)
     recorder.event(subject, "Normal", "Created", "a pod")
+    recorder.event(subject, "Warning", "Logged", "by the caller", log=False)
     for _ in range(2):
         recorder.event(subject, "Warning", "Broken", "no such model")
     node = {"apiVersion": "v1", "kind": "Node", "metadata": {"name": "edge-1", "uid": "1"}}

@@ -515,6 +515,7 @@ def test_a_child_that_changes_in_every_reconcile_is_slowed_down(world: World, mo
     eventually(lambda: world.controller.status().runs > fights.ROUNDS + 1)
     assert world.get(MAP)["data"] == {"number": str(fights.ROUNDS + 1)}
     assert [event.reason for _, event in world.manager.recent_events()] == ["ChildKeepsChanging"]
+    assert not any(event.log for _, event in world.manager.recent_events())  # the writer has logged it
     assert world.resize(0)["size"] == 0
 
 
