@@ -14,9 +14,9 @@ from typing import Any
 
 import pytest
 
-from informers import NotFoundError
+from informers import ApiError, NotFoundError
 from pysedna.controller import TemporaryError
-from pysedna.controller.children.marks import HELD_FOR
+from pysedna.controller.children.marks import HELD_FOR, PAUSED, REPLICAS
 from pysedna.controller.children.replacement import CLAIM
 from pysedna.testing import ControlPlane, reconcile_once
 from tests.controller.children.apps import APP, MAP, POD, STATEFUL_SET, App, Json, child, condition, definition
@@ -139,6 +139,57 @@ def test_a_pod_that_was_orphaned_by_hand_is_named_but_not_deleted(plane: Control
     assert db.uids(POD) == db.pods
 
 
+@pytest.mark.parametrize("replicas", [0, 2])
+def test_the_size_from_an_autoscaler_is_kept_although_no_pod_is_left(plane: ControlPlane, replicas: int) -> None:
+    db, new = Database(plane), manifest(podManagementPolicy="Parallel", replicas=None)
+    db.step(manifest(replicas=None))
+    db.client.resource(STATEFUL_SET).patch(db.key, {"spec": {"replicas": replicas}})
+    eventually(lambda: len(db.all(POD)) == replicas)
+    db.stop_in_the_gap(new)
+    db.client.resource(POD).delete_collection(namespace=db.namespace)
+    db.step(new)
+    assert db.get(STATEFUL_SET)["spec"]["replicas"] == replicas
+    assert REPLICAS not in str(db.get().annotations)
+
+
+def test_pods_that_were_orphaned_by_hand_are_not_scaled_away_with_their_claims(plane: ControlPlane) -> None:
+    db = Database(plane)
+    db.client.resource(STATEFUL_SET).delete(db.key, propagation="Orphan")
+    eventually(lambda: db.get(STATEFUL_SET) is None, "the StatefulSet is gone")
+    db.client.resource(POD).delete(f"{db.key}-0")
+    db.step(manifest(replicas=None))
+    assert db.get(STATEFUL_SET)["spec"]["replicas"] == 2
+
+
+def test_a_paused_pod_is_not_deleted(plane: ControlPlane) -> None:
+    db, new = Database(plane), manifest(**OTHER_SELECTOR)
+    db.client.resource(POD).patch(f"{db.key}-0", {"metadata": {"annotations": {PAUSED: "true"}}})
+    db.stop_in_the_gap(new)
+    assert "the pod a-0 of its predecessor is paused" in db.step(new)["message"]
+    assert len(db.uids(POD) & db.pods) == 1
+
+
+def test_a_size_that_no_claim_has_got_can_be_taken_back(plane: ControlPlane) -> None:
+    db, larger = Database(plane), manifest(claim(size="2Gi"))
+    db.stop_in_the_gap(larger)  # the claims are not bound yet, so nothing refuses
+    db.roll_out(larger)
+    db.client.resource(CLAIM).patch(f"{db.namespace}/data-a-0", {"status": {"phase": "Bound"}}, subresource="status")
+    with pytest.raises(TemporaryError, match="cannot grow to 2Gi"):
+        db.step(larger)
+    db.stop_in_the_gap(manifest())
+    db.roll_out(manifest())
+    assert (db.uids(POD), db.uids(CLAIM)) == (db.pods, db.claims)
+
+
+def test_a_paused_claim_or_an_invalid_size_deletes_nothing(plane: ControlPlane) -> None:
+    db = Database(plane)
+    db.client.resource(CLAIM).patch(f"{db.namespace}/data-a-1", {"metadata": {"annotations": {PAUSED: "true"}}})
+    for size, message in (("2Gi", "is paused"), ("lots", "quantit"), ("", "quantit"), ("-1Gi", "shrink|than zero")):
+        with pytest.raises((TemporaryError, ApiError), match=message):
+            db.step(manifest(claim(size=size)))
+        assert db.get(STATEFUL_SET).deletion_timestamp is None
+
+
 def test_a_shop_grows_if_its_storage_class_allows_that_and_never_shrinks(plane: ControlPlane) -> None:
     def resize(size: str) -> None:
         shops.patch(key, {"spec": {"size": size}})
@@ -172,6 +223,7 @@ def test_a_shop_grows_if_its_storage_class_allows_that_and_never_shrinks(plane: 
     for size, message in (("5Gi", "cannot shrink from 10Gi to 5Gi"), ("20Gi", "cannot grow to 20Gi: .*support resize")):
         with pytest.raises(TemporaryError, match=message):
             resize(size)
+        assert "redacted" not in condition(shops.get(key))["message"]
         assert re.search(message, condition(shops.get(key))["message"])
         assert (state(), sets.get(f"{key}-db").uid, sets.get(f"{key}-db").deletion_timestamp) == (before, old, None)
 

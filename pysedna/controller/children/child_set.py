@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 from itertools import chain
 
-from informers import ApiError, KindNotFoundError, Object, Resource
+from informers import ApiError, KindNotFoundError, Object
 from informers.objects.models import from_object, to_json
 from informers.objects.views import Json
 from pysedna.controller.arguments import expect
@@ -305,17 +305,12 @@ class ChildSet:
             self._record({**jobs.record(self.owner), **runs})
 
     def _record_secrets(self) -> None:
-        def write(resource: Resource, owner: Object) -> Object:
-            metadata = {"resourceVersion": owner.resource_version, "annotations": {name: value or None}}
-            return resource.patch(owner.key, {"metadata": metadata})
-
-        name, outcomes = secrets.annotation(self.owner), [*self.outcomes.values()]
+        outcomes = [*self.outcomes.values()]
         # Warn first. If we are killed before the record is written, the warning is repeated instead of lost.
         for child in secrets.recreated(self.owner, outcomes):
             self.writer.warn("SecretRecreated", secrets.describe(child))
         value = secrets.record(self.owner, outcomes, is_complete=self.is_complete)
-        if value != self.owner.obj.annotations.get(name, ""):
-            self.writer.change_owner(write, quietly=True)
+        self.writer.annotate_owner(secrets.annotation(self.owner), value)
 
     def _record(self, runs: dict[str, jobs.Run]) -> None:
         if runs != jobs.record(self.owner):

@@ -1,12 +1,14 @@
 """`Handover` takes the pods and claims of a StatefulSet over to the one that replaces it, see `replacement`.
 
 The operator may be killed between the deletion and the creation, and the owner may be edited or deleted meanwhile. So
-we first *hold* each pod: it gets a label by which we find it again, the size of its StatefulSet, and a reference to the
-owner, with which it is deleted. Once there is a StatefulSet again, each pod is either adopted and released, or deleted.
+we first *hold* each pod: it gets a label by which we find it again, and a reference to the owner, with which it is
+deleted. Once there is a StatefulSet again, each pod is either adopted and released, or deleted. If an autoscaler sets
+the replicas, an annotation of the owner has their number meanwhile, because there may be no pod.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 from itertools import count
@@ -19,7 +21,7 @@ from pysedna.controller.children import plan
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.marks import HELD_FOR, REPLICAS
 from pysedna.controller.children.pause import is_paused
-from pysedna.controller.children.replacement import CLAIM, STATEFUL_SET, misfit, size, storage
+from pysedna.controller.children.replacement import CLAIM, STATEFUL_SET, misfit, shrinkage, size, storage
 from pysedna.controller.errors import TemporaryError
 from pysedna.controller.reconcile.caches import get_live
 
@@ -43,9 +45,15 @@ class Handover:
     def prepare(self, child: Desired, stored: Object) -> None:
         """Enlarge the claims and hold the pods. If a claim cannot grow, this raises, and nothing is deleted."""
         self._writer.memory.handed_over.pop(child.id, None)
-        spec = stored.to_dict()["spec"]
-        self._grow_claims(stored.key, spec | child.manifest["spec"])
-        for pod in self._pods(stored.key, str(LabelSelector.from_dict(spec["selector"]))):
+        old = stored.to_dict()["spec"]
+        new = old | child.manifest["spec"]
+        for template, claim in self._claims(stored.key, new):
+            if obstacle := shrinkage(old, template, claim):
+                raise TemporaryError(f"{child.id} is not replaced, because {obstacle}: undo the change")
+        self._grow_claims(stored.key, new)
+        if "replicas" not in child.manifest["spec"]:
+            self._writer.annotate_owner(_annotation(stored.key), str(old["replicas"]))
+        for pod in self._pods(stored.key, LabelSelector.from_dict(old["selector"])):
             self._writer.remove(pod, partial(plan.hold, self._writer.owner, stored))
 
     def with_replicas(self, child: Desired, creation: plan.Write) -> plan.Write:
@@ -53,11 +61,18 @@ class Handover:
 
         With the default of 1, the other pods would be removed, and with ``whenScaled: Delete`` their claims too.
         """
-        spec = creation.body.get("spec", {})
-        if "replicas" in spec or not (held := self._held(child.id.key)):
+        key, spec = child.id.key, creation.body.get("spec", {})
+        if "replicas" in spec or not spec.get("selector"):
             return creation
-        replicas = max(int(pod.annotations.get(REPLICAS, 1)) for pod in held)
-        return replace(creation, body=creation.body | {"spec": spec | {"replicas": replicas}})
+        owner = self._writer.live_owner() or self._writer.owner.obj
+        recorded = owner.annotations.get(_annotation(key), "")
+        sizes = [int(recorded)] if recorded.isdecimal() else []
+        # Nothing is recorded if a user has deleted the StatefulSet with --cascade=orphan.
+        for pod in self._pods(key, LabelSelector.from_dict(spec["selector"])):
+            name, _, ordinal = pod.name.rpartition("-")
+            if name == key.name and ordinal.isdecimal() and pod.controller is None and not pod.deletion_timestamp:
+                sizes.append(max(int(ordinal) + 1 - _first_ordinal(spec), 1))
+        return replace(creation, body=creation.body | {"spec": spec | {"replicas": max(sizes)}}) if sizes else creation
 
     def is_due(self, child: Desired, stored: Object | None) -> bool:
         """Whether `finish` may have work to do. After a restart, it checks each StatefulSet once."""
@@ -68,10 +83,12 @@ class Handover:
     def finish(self, child: Desired, stored: Object) -> str:
         """Release or delete the held pods, and enlarge the remaining claims. Return what `stored` still waits for."""
         spec, waiting = stored.to_dict()["spec"], ""
-        for pod in self._held(stored.key):
+        self._writer.annotate_owner(_annotation(stored.key), "")
+        for pod in self._pods(stored.key, f"{HELD_FOR}={stored.name}"):
             left = self._writer.remove(pod, partial(plan.let_go, self._writer.owner, spec))
             if left is not None and HELD_FOR in left.labels:
-                state = "is terminating" if left.deletion_timestamp else "has not been adopted yet"
+                state = "is paused" if is_paused(left) else "has not been adopted yet"
+                state = "is terminating" if left.deletion_timestamp else state
                 waiting = waiting or f"the pod {pod.name} of its predecessor {state}"
         if waiting := waiting or self._pod_in_the_way(stored.key, spec):
             self._writer.delays.append(_POLL_SECONDS)
@@ -89,20 +106,24 @@ class Handover:
 
     def _grow_claims(self, key: ObjectKey, spec: Json) -> bool:
         """Enlarge the claims that are smaller than their template. Return False if one has to be bound first."""
-        claims, ordinals, is_done = self._writer.resource(CLAIM), _ordinals(spec), True
+        small = [(template, claim) for template, claim in self._claims(key, spec) if size(claim) < size(template)]
+        if paused := [claim.key for _, claim in small if is_paused(claim)]:
+            raise TemporaryError(f"{CLAIM[1]} {paused[0]} cannot grow, because it is paused")
+        bound = [(template, claim) for template, claim in small if claim.get("status", {}).get("phase") == "Bound"]
+        for template, claim in bound:
+            self._grow(claim, storage(template))
+        return len(bound) == len(small)
+
+    def _claims(self, key: ObjectKey, spec: Json) -> Iterator[tuple[Json, Object]]:
+        """Yield each existing claim after its template."""
+        claims, ordinals = self._writer.resource(CLAIM), _ordinals(spec)
         for template in spec.get("volumeClaimTemplates", ()):
             for ordinal in count(ordinals.start):
                 name = f"{template['metadata']['name']}-{key.name}-{ordinal}"
-                found = get_live(claims, ObjectKey(key.namespace, name))
-                # Claims outlive a scale-down, so go on beyond the replicas until one is missing.
-                if found is None and ordinal not in ordinals:
+                if (found := get_live(claims, ObjectKey(key.namespace, name))) is not None:
+                    yield template, found
+                elif ordinal not in ordinals:  # claims outlive a scale-down, so go on until one is missing
                     break
-                if found is not None and size(claim := found.to_dict()) < size(template):
-                    if claim.get("status", {}).get("phase") == "Bound":
-                        self._grow(found, storage(template))
-                    else:
-                        is_done = False
-        return is_done
 
     def _grow(self, claim: Object, quantity: str) -> None:
         try:
@@ -112,13 +133,18 @@ class Handover:
                 raise
             raise TemporaryError(f"{CLAIM[1]} {claim.key} cannot grow to {quantity}: {error}") from error
 
-    def _held(self, key: ObjectKey) -> list[Object]:
-        return self._pods(key, f"{HELD_FOR}={key.name}")
-
-    def _pods(self, key: ObjectKey, selector: str) -> list[Object]:
+    def _pods(self, key: ObjectKey, selector: LabelSelector | str) -> list[Object]:
         return [*self._writer.resource(POD).iterate(namespace=key.namespace, label_selector=selector)]
 
 
+def _annotation(key: ObjectKey) -> str:
+    """Return the name of the owner's annotation with the replicas of this StatefulSet."""
+    return f"{key.namespace}{REPLICAS}{key.name}"
+
+
+def _first_ordinal(spec: Json) -> int:
+    return int(spec.get("ordinals", {}).get("start", 0))
+
+
 def _ordinals(spec: Json) -> range:
-    start = spec.get("ordinals", {}).get("start", 0)
-    return range(start, start + spec["replicas"])
+    return range(_first_ordinal(spec), _first_ordinal(spec) + spec["replicas"])

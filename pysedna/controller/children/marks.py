@@ -28,7 +28,8 @@ COMPLETED = "completed.pysedna.io/"  # and the name of a reconciler: an annotati
 PROPAGATION = "pysedna.io/deletion"  # an annotation of the owner, see `propagation`
 PAUSED = "pysedna.io/paused"  # set by users, see `pause`. It counts as a mark so that it is never copied to a child
 SECRETS = "secrets.pysedna.io/"  # and the name of a reconciler: an annotation of the owner, see `secrets`
-HELD_FOR, REPLICAS = "pysedna.io/held-for", "pysedna.io/replicas"  # a label and an annotation of a pod, see `handover`
+HELD_FOR = "pysedna.io/held-for"  # a label of a pod, see `handover`
+REPLICAS = ".replicas.pysedna.io/"  # between a StatefulSet's namespace and name: an annotation of the owner
 _MARKS = (CONTROLLER, OWNER, OWNER_UID, WRITTEN_FOR, DIGEST, PARTS, PROPAGATION, PAUSED)
 _IN_MESSAGE = 5  # children
 
@@ -205,7 +206,7 @@ def has_marks(obj: Object) -> bool:
 
 
 def _is_mark(name: str) -> bool:
-    return name in _MARKS or name.startswith((COMPLETED, SECRETS))
+    return name in _MARKS or name.startswith((COMPLETED, SECRETS)) or REPLICAS in name
 
 
 def _written_for(child: Object) -> ObjectKey | None:

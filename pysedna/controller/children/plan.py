@@ -193,7 +193,7 @@ def hold(owner: Owner, stateful_set: Object, pod: Object) -> Write | None:
     references = _other_references(owner, pod)
     if owner.can_be_referenced(pod.namespace):
         references.append(owner_reference(owner.obj, controller=False, block_owner_deletion=False))
-    body = _holding(pod, references, stateful_set.name, str(stateful_set["spec"]["replicas"]))
+    body = _holding(pod, references, stateful_set.name)
     return Write("patch", body, "held", "its StatefulSet is about to be replaced")
 
 
@@ -202,8 +202,8 @@ def let_go(owner: Owner, spec: Json, pod: Object) -> Write | None:
     if pod.deletion_timestamp is not None:
         return None
     if obstacle := misfit(pod.to_dict(), spec):
-        return deletion(pod, f"its StatefulSet was replaced, and {obstacle}")
-    body = _holding(pod, _other_references(owner, pod), None, None)
+        return None if is_paused(pod) else deletion(pod, f"its StatefulSet was replaced, and {obstacle}")
+    body = _holding(pod, _other_references(owner, pod), None)
     return Write("patch", body, "released", "its StatefulSet has adopted it") if pod.controller else None
 
 
@@ -364,9 +364,8 @@ def _is_referenced(owner: Owner, desired: Desired, stored: Object | None) -> boo
     return stored is None or not owner.is_deleted or owner.is_referenced_by(stored)
 
 
-def _holding(pod: Object, references: list[Json], name: str | None, replicas: str | None) -> Json:
-    metadata = {"labels": {marks.HELD_FOR: name}, "annotations": {marks.REPLICAS: replicas}}
-    return {"metadata": {**metadata, "ownerReferences": references, **_version(pod)}}
+def _holding(pod: Object, references: list[Json], name: str | None) -> Json:
+    return {"metadata": {"labels": {marks.HELD_FOR: name}, "ownerReferences": references, **_version(pod)}}
 
 
 def _has_values(stored: Json, secret: Json) -> bool:

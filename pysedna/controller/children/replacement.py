@@ -12,7 +12,7 @@ from typing import Literal, NamedTuple
 
 from informers import LabelSelector, Object
 from informers.objects.quantity import exact_quantity
-from informers.objects.views import Json
+from informers.objects.views import Json, JsonView
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.retention import DATA
 
@@ -39,12 +39,7 @@ def replacement(stored: Object, manifest: Json) -> Replacement:
     if kind != STATEFUL_SET:
         has_pods = "template" in old
         return Replacement("pods replaced", "its pods are replaced") if has_pods else Replacement("recreated")
-    before, after = _templates(old), _templates(manifest["spec"])
-    for name in sorted(before.keys() & after.keys()):
-        if size(after[name]) < size(before[name]):
-            sizes = f"from {storage(before[name])} to {storage(after[name])}"
-            return Replacement("blocked", f"the volume {name} cannot shrink {sizes}")
-    pod_spec = {"subdomain": old.get("serviceName"), "volumes": [{"name": name} for name in before]}
+    pod_spec = {"subdomain": old.get("serviceName"), "volumes": [{"name": name} for name in _templates(old)]}
     if obstacle := misfit({"metadata": old["template"]["metadata"], "spec": pod_spec}, manifest["spec"]):
         return Replacement("pods replaced", f"its claims are kept, and its pods are replaced because {obstacle}")
     return Replacement("pods adopted", "its claims are kept, and its pods are adopted")
@@ -64,12 +59,23 @@ def misfit(pod: Json, spec: Json) -> str:
     return f"the volume {min(added)} is new" if added else ""
 
 
-def storage(claim: Json) -> str:
+def shrinkage(old: Json, template: Json, claim: JsonView) -> str:
+    """Return why a claim cannot follow its `template`, which replaces that in the `old` spec; "" if it can.
+
+    A template may get smaller as long as no claim is larger. That takes back a size which the claims have refused.
+    """
+    name = template["metadata"]["name"]
+    if size(template) < min(size(_templates(old).get(name, template)), size(claim)):
+        return f"the volume {name} cannot shrink from {storage(claim)} to {storage(template)}"
+    return ""
+
+
+def storage(claim: JsonView) -> str:
     """Return the quantity that a claim or a claim template requests."""
     return str(claim.get("spec", {}).get("resources", {}).get("requests", {}).get("storage", 0))
 
 
-def size(claim: Json) -> Decimal:
+def size(claim: JsonView) -> Decimal:
     """Return `storage` in bytes."""
     return exact_quantity(storage(claim))
 

@@ -189,6 +189,16 @@ class ChildWriter:
             known, resource = self.owner.obj, self._owners()
             self.owner = replace(self.owner, obj=write_checked(resource, known.key, known, checked))
 
+    def annotate_owner(self, name: str, value: str) -> None:
+        """Set an annotation of the owner, or remove it if `value` is empty. That causes no reconcile."""
+
+        def write(resource: Resource, owner: Object) -> Object:
+            metadata = {"resourceVersion": owner.resource_version, "annotations": {name: value or None}}
+            return resource.patch(owner.key, {"metadata": metadata})
+
+        if value != self.owner.obj.annotations.get(name, ""):
+            self.change_owner(write, quietly=True)
+
     def live_owner(self) -> Object | None:
         """Read the owner from the server; None if it is gone."""
         owner = get_live(self._owners(), self.owner.obj.key)

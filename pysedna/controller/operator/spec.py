@@ -78,7 +78,8 @@ class ReconcilerSpec:
         if (
             self.finalize is not None
             or self.former_finalizers
-            or any(self._is_noted(child, resources) or is_generated(child) for child in self.owns)
+            or any(self._is_noted(child, resources) for child in self.owns)
+            or any(is_generated(child) or _is_handed_over(child) for child in self.owns)
         ):
             yield for_selected(self.kind, options, ["patch"])
         for child in self.owns:
@@ -88,7 +89,7 @@ class ReconcilerSpec:
                 yield for_selected(child.kind, child, ["delete"])
             if self.reports_status and kind_of(child.kind) in causes.WORKLOADS:
                 yield from (Permit(kind, ["list"], child.namespaces) for kind in (causes.POD, causes.EVENT))
-            if child.replace and kind_of(child.kind) == ("apps/v1", "StatefulSet"):  # see `children.handover`
+            if _is_handed_over(child):
                 yield Permit(causes.POD, ["get", "list", "patch", "delete"], child.namespaces)
                 yield Permit(CLAIM, ["get", "patch"], child.namespaces)
 
@@ -97,3 +98,8 @@ class ReconcilerSpec:
         outside = child.namespaces is not None or not resources[child.kind].namespaced
         kind = kind_of(child.kind)
         return (kind.group, kind.kind) in (CRD, JOB) or (outside and resources[self.kind].namespaced)
+
+
+def _is_handed_over(child: Owns) -> bool:
+    """Whether these children are StatefulSets that may be replaced, see `children.handover`."""
+    return child.replace and kind_of(child.kind) == ("apps/v1", "StatefulSet")

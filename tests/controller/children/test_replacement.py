@@ -6,7 +6,7 @@ import pytest
 
 from informers import Object
 from pysedna.controller import TemporaryError
-from pysedna.controller.children.replacement import CLAIM, replacement
+from pysedna.controller.children.replacement import CLAIM, replacement, shrinkage
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import MAP, STATEFUL_SET, App, Json, child, definition, job, workload
 
@@ -32,7 +32,6 @@ def database(*claims: Json, labels: Json | None = None, **spec: Any) -> Json:
         (database(), database(selector={"matchLabels": {"app": "b"}}), "pods replaced", "selector"),
         (database(), database(serviceName="db"), "pods replaced", "serviceName"),
         (database(), database(claim(), claim("logs")), "pods replaced", "the volume logs is new"),
-        (database(), database(claim(size="1G")), "blocked", "data cannot shrink from 1Gi to 1G"),
         (job(), job("migrate:2"), "pods replaced", ""),
         (child(MAP), child(MAP), "recreated", ""),
         *[(each, each, "blocked", "data") for each in (child(CLAIM), child(("v1", "Namespace")), definition())],
@@ -42,6 +41,18 @@ def test_the_effect_of_a_replacement(old: Json, new: Json, outcome: str, reason:
     effect = replacement(Object.from_dict(old), new)
     assert effect.outcome == outcome
     assert reason in effect.message
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "stored", "obstacle"),
+    [
+        pytest.param("1Gi", "1G", "1Gi", "the volume data cannot shrink from 1Gi to 1G", id="smaller"),
+        pytest.param("2Gi", "1Gi", "1Gi", "", id="the claim has never grown"),
+        pytest.param("1Gi", "1024Mi", "5Gi", "", id="the claim was enlarged by hand"),
+    ],
+)
+def test_a_template_cannot_shrink_below_its_claim(old: str, new: str, stored: str, obstacle: str) -> None:
+    assert shrinkage(database(claim(size=old))["spec"], claim(size=new), claim(size=stored)) == obstacle
 
 
 def test_a_child_that_is_marked_to_be_kept_is_not_replaced() -> None:
