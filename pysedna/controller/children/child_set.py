@@ -11,7 +11,7 @@ from informers import ApiError, KindNotFoundError, Object
 from informers.objects.models import from_object, to_json
 from informers.objects.views import Json
 from pysedna.controller.arguments import expect
-from pysedna.controller.children import jobs, marks, plan, retention, secrets
+from pysedna.controller.children import handover, jobs, marks, plan, retention, secrets
 from pysedna.controller.children.desired import Address, Desired, addresses, desired, references
 from pysedna.controller.children.marks import ChildId, Owner, Relation
 from pysedna.controller.children.memory import Memory
@@ -40,6 +40,7 @@ class ChildSet:
     def __init__(self, engine: Engine, owner: Object, memory: Memory, attempt: Attempt) -> None:
         self.writer = ChildWriter(engine, owner, memory, attempt)
         self.pruner = Pruner(engine, self.writer, attempt)
+        self._handover = handover.Handover(self.writer)
         self.outcomes: dict[ChildId, Outcome] = {}
         self.is_complete = False
         """Whether all desired children are known."""
@@ -256,7 +257,7 @@ class ChildSet:
             is_current = stored is not None and plan.next_write(owner, child, stored) is None
         except OwnershipConflict:
             return True  # the cache may be stale, so let `_converge` check with the server
-        if is_current and not lacks_finalizer and not self.writer.handover.is_due(child, stored):
+        if is_current and not lacks_finalizer and not self._handover.is_due(child, stored):
             self.writer.memory.fights.rest(child.id)
             return False
         # Hold back a child that refers to one that we could not write. If a Secret has turned out to belong to another
@@ -284,9 +285,10 @@ class ChildSet:
         try:
             if outcome.stored is not None and marks.relation(outcome.stored, self.owner) is Relation.FOREIGN:
                 outcome.stored = get_live(self.writer.resource(child.kind), child.id.key)
-            self.writer.converge(child, outcome, check=check)
-            if outcome.stored is not None and self.writer.handover.is_due(child, outcome.stored):
-                waiting = outcome.waiting or self.writer.handover.finish(child, outcome.stored)
+            replacer = self._handover if handover.applies_to(child) else None
+            self.writer.converge(child, outcome, replacer, check=check)
+            if outcome.stored is not None and self._handover.is_due(child, outcome.stored):
+                waiting = outcome.waiting or self._handover.finish(child, outcome.stored)
                 if not self._attempt.dry_run:  # in which no pod is ever adopted
                     outcome.waiting = waiting
         except (ApiError, TemporaryError) as error:

@@ -12,7 +12,6 @@ from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING
 
 from informers import ApiError, LabelSelector, Object, ObjectKey
 from informers.kinds import POD
@@ -22,11 +21,9 @@ from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.marks import HELD_FOR, REPLICAS
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.replacement import CLAIM, STATEFUL_SET, misfit, shrinkage, size, storage
+from pysedna.controller.children.writer import ChildWriter
 from pysedna.controller.errors import TemporaryError
 from pysedna.controller.reconcile.caches import get_live
-
-if TYPE_CHECKING:
-    from pysedna.controller.children.writer import ChildWriter
 
 _POLL_SECONDS = 10.0  # pods are not watched, and not every change of one shows in the status of its StatefulSet
 
@@ -42,7 +39,7 @@ class Handover:
     def __init__(self, writer: ChildWriter) -> None:
         self._writer = writer
 
-    def prepare(self, child: Desired, stored: Object) -> None:
+    def before_deletion(self, child: Desired, stored: Object) -> None:
         """Enlarge the claims and hold the pods. If a claim cannot grow, this raises, and nothing is deleted."""
         self._writer.memory.handed_over.pop(child.id, None)
         old = stored.to_dict()["spec"]
@@ -56,7 +53,7 @@ class Handover:
         for pod in self._pods(stored.key, LabelSelector.from_dict(old["selector"])):
             self._writer.remove(pod, partial(plan.hold, self._writer.owner, stored))
 
-    def with_replicas(self, child: Desired, creation: plan.Write) -> plan.Write:
+    def before_creation(self, child: Desired, creation: plan.Write) -> plan.Write:
         """Return `creation` with the size of the previous StatefulSet, if the manifest leaves that to an autoscaler.
 
         With the default of 1, the other pods would be removed, and with ``whenScaled: Delete`` their claims too.

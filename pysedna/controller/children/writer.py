@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any
+from typing import Any, Protocol
 
 from informers import (
     AlreadyExistsError,
@@ -26,7 +26,7 @@ from informers import (
 )
 from informers.errors import RequestError
 from informers.objects.views import Json
-from pysedna.controller.children import fights, handover, marks, plan, secrets
+from pysedna.controller.children import fights, marks, plan, secrets
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.marks import Adopt, ChildId, Owner, Relation
 from pysedna.controller.children.memory import Memory
@@ -64,6 +64,14 @@ class Engine:
         return marks.finalizer_of(self.name)
 
 
+class Replacer(Protocol):
+    """The additional steps for a child that passes something on to its replacement, see `handover`."""
+
+    def before_deletion(self, child: Desired, stored: Object) -> None: ...
+
+    def before_creation(self, child: Desired, creation: Write) -> Write: ...
+
+
 class ChildWriter:
     """Writes the children of one owner during one reconcile. Different children may be written at the same time."""
 
@@ -75,7 +83,6 @@ class ChildWriter:
         self.errors: list[Exception] = []
         """What the writes of `with_backoff` have raised in this reconcile."""
         self.memory = memory
-        self.handover = handover.Handover(self)
         self._engine, self._attempt = engine, attempt
         self._resources: dict[tuple[str, str], Resource] = {}
         self._lock = threading.Lock()
@@ -100,7 +107,7 @@ class ChildWriter:
         self.delays += [retries.delay(self.owner, request) for request in failed_writes]
         return failed_writes
 
-    def converge(self, desired: Desired, outcome: Outcome, *, check: bool) -> None:
+    def converge(self, desired: Desired, outcome: Outcome, replacer: Replacer | None, *, check: bool) -> None:
         """Write a child until it is as desired. `outcome` has its state as far as it is known, and is updated.
 
         :param check: the option of `Context.apply_children`
@@ -122,7 +129,7 @@ class ChildWriter:
                 return
             before = outcome.stored
             try:
-                sent, outcome.stored = self._send_or_clear(desired, before, write)
+                sent, outcome.stored = self._send_or_clear(desired, before, write, replacer)
             except (AlreadyExistsError, ConflictError, NotFoundError) as error:
                 if isinstance(error, NotFoundError) and outcome.stored is None:
                     raise  # its namespace does not exist
@@ -207,13 +214,15 @@ class ChildWriter:
     def _owners(self) -> Resource:
         return self._attempt.client.resource(self.owner.obj.api_version, self.owner.obj.kind)
 
-    def _send_or_clear(self, desired: Desired, stored: Object | None, write: Write) -> tuple[Write, Object | None]:
+    def _send_or_clear(
+        self, desired: Desired, stored: Object | None, write: Write, replacer: Replacer | None
+    ) -> tuple[Write, Object | None]:
         """Send `write` or, if it is refused, what clears the way for it. Return which one it was, and the child."""
         if write.takes and stored is not None:
             self._check_takeover(stored, write.takes)
         if stored is None:
             self.memory.has_created = True
-            write = self.handover.with_replicas(desired, write) if handover.applies_to(desired) else write
+            write = replacer.before_creation(desired, write) if replacer else write
         try:
             return write, self._send(desired.kind, desired.id, write)
         except RequestError as error:
@@ -233,14 +242,14 @@ class ChildWriter:
             if remedy is None:
                 raise
         if remedy.method == "apply":
-            return self._send_or_clear(desired, stored, remedy)
+            return self._send_or_clear(desired, stored, remedy, replacer)
         # A webhook that changes an immutable field in every update makes all updates fail, and we would replace the
         # child for nothing. An empty patch fails in that case too, so try one first.
         if remedy.method == "delete":
             self.resource(desired.kind).patch(stored.key, {}, dry_run=True)
         self._check_valid(desired, stored)
-        if remedy.method == "delete" and handover.applies_to(desired):
-            self.handover.prepare(desired, stored)
+        if remedy.method == "delete" and replacer:
+            replacer.before_deletion(desired, stored)
         return remedy, self._send(desired.kind, desired.id, remedy)
 
     def _check_valid(self, desired: Desired, stored: Object) -> None:
