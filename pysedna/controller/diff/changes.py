@@ -134,11 +134,11 @@ def _hide(child: ChildId, field: Field, redact: Redact) -> Field:
 
     def hide(value: Any) -> Any:
         if isinstance(value, dict):
-            return {name: hide(item) for name, item in value.items()}
+            return {redact(name): hide(item) for name, item in value.items()}
         if isinstance(value, list):
             return [*map(hide, value)]
         if is_secret and value is not None:
             return _HIDDEN
         return redact(value) if isinstance(value, str) else value
 
-    return Field(field.path, hide(field.old), hide(field.new))
+    return Field(redact(field.path), hide(field.old), hide(field.new))

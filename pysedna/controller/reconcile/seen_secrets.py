@@ -43,7 +43,7 @@ class SeenSecrets:
                 self._decoded, self._bodies = dict.fromkeys(earlier[-_LIMIT:]) | latest, []
 
     def values(self) -> set[str]:
-        """Return each value as text, as the repr of its bytes, and in base64. `redact` knows how these get escaped."""
+        """Return each value as text, by line, as the repr of its bytes, and in base64. `redact` knows the escapes."""
         with self._lock:
             return {*self._decoded, *_values(self._bodies), *_values(self._seen)}
 
@@ -70,3 +70,4 @@ def _spellings(secret: Mapping[str, Any]) -> Iterator[str]:
     for value in (*values, *map(base64.b64decode, (secret.get("data") or {}).values())):
         text = value.decode(errors="replace").strip()
         yield from (text, repr(value)[2:-1], base64.b64encode(value).decode())
+        yield from map(str.strip, text.splitlines())  # a copy may be indented, and a parser quotes a single line
