@@ -4,6 +4,7 @@ import contextlib
 import difflib
 import io
 import logging
+import os
 import sys
 import time
 from collections.abc import Iterator, Sequence
@@ -97,11 +98,9 @@ def command(**values: Any) -> None:
     options, dry_run = DiffOptions(**values), DryRun()
     if invalid := [each for each in options.objects if each.count("/") != 1]:
         raise click.UsageError(f"expected KIND/NAME, such as shop/books, got {invalid[0]!r}")
-    # A log record or a traceback may quote a Secret, and a print would break the JSON.
-    logging.disable()
     output, terminal = io.StringIO(), sys.stderr
     try:
-        with contextlib.redirect_stdout(output), contextlib.redirect_stderr(output):
+        with _silenced(output):
             previews, warnings = _preview(options, dry_run, terminal)
     except (Exception, SystemExit) as error:  # noqa: BLE001 - Python's exit code 1 would mean "there are changes"
         redact = dry_run.recording.secrets.redact
@@ -117,6 +116,22 @@ def command(**values: Any) -> None:
     else:
         click.echo("\n".join(render(previews, warnings, summary)))
     sys.exit(summary.exit_code)
+
+
+@contextlib.contextmanager
+def _silenced(output: io.StringIO) -> Iterator[None]:
+    """Divert prints to `output`, and drop the logs. They may quote a Secret, and would break the JSON."""
+    logging.disable()
+    stdout = os.dup(1)  # subprocesses and libraries in C write to the descriptor
+    with open(os.devnull, "wb") as null:
+        os.dup2(null.fileno(), 1)
+    try:
+        with contextlib.redirect_stdout(output), contextlib.redirect_stderr(output):
+            yield
+    finally:
+        sys.stdout.flush()
+        os.dup2(stdout, 1)
+        os.close(stdout)
 
 
 def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple[list["Preview"], list[str]]:
@@ -215,5 +230,6 @@ def _lines(value: object) -> list[str]:
     from informers import yaml
 
     if isinstance(value, str):
-        return value.splitlines() or ['""']
+        # Control characters would be invisible, or could even erase other lines from the terminal.
+        return [line if line.expandtabs().isprintable() else repr(line) for line in (value or '""').split("\n")]
     return [] if value is None else yaml.dump(value).removesuffix("...\n").splitlines()

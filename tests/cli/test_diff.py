@@ -47,6 +47,12 @@ def setup(manager):
     manager.reconciler(("v1", "ServiceAccount"), reconcile, owns=[MAPS, SECRETS], finalize=lambda obj, context: 1 / 0)
     manager.task(("v1", "ServiceAccount"), lambda obj, context: os._exit(9))
 
+def fail(error):
+    raise error
+
+def dial(*arguments):
+    socket.create_connection(("127.0.0.1", 9))
+
 async def wait(coroutine):
     await coroutine
 
@@ -70,7 +76,8 @@ REFUSED = {
     "raw": "context.client.raw('POST', '/api/v1/namespaces/default/configmaps', body=b'{}')",
     "raw-proxy": "context.client.raw('GET', '/api/v1/namespaces/default/pods/db/%70roxy/drop')",
     "proxy": "context.client.resource('v1', 'Pod').get('default/db', subresource='proxy')",
-    "connection": "swallowed(lambda: socket.create_connection(('127.0.0.1', 9)))",
+    "connection": "swallowed(dial)",
+    "hook": "Client.from_environment(on_request=dial).resource(MAPS).list()",
     "coroutine": "asyncio.open_connection('127.0.0.1', 9)",
     "subprocess": "swallowed(lambda: subprocess.run(['touch', 'touched']))",
     "shell": "on_thread(lambda: os.system('touch touched'))",
@@ -78,6 +85,9 @@ REFUSED = {
 }
 FAILING = {
     "exit": "sys.exit(0)",
+    "cancelled": "fail(asyncio.CancelledError())",
+    "descriptor": "os.write(1, password(context).encode()) / 0",
+    "lingering": "threading.Thread(target=threading.Event().wait).start() / 0",
     "leak": "(print(password(context)), context.log.error(password(context)), int(password(context)))",
 }
 
@@ -93,7 +103,9 @@ class Operator:
         command = [sys.executable, "-B", "-m", "pysedna", "diff", "app.py", *arguments]
         command += [f"serviceaccount/{name}" for name in actions]
         environment = {"KUBECONFIG": self.cluster.kubeconfig, "PYTHONPATH": str(Path(__file__).parents[2])}
-        return subprocess.run(command, cwd=self.folder, env=environment, capture_output=True, text=True, check=False)
+        return subprocess.run(
+            command, cwd=self.folder, env=environment, capture_output=True, text=True, check=False, timeout=60
+        )
 
     def version(self) -> str:
         return self.cluster.client.resource("v1", "ConfigMap").list().resource_version

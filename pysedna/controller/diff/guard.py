@@ -15,6 +15,7 @@ from pysedna.controller.diff.dry_run import DryRun
 WITHOUT_FLAG = "without --allow-side-effects"
 
 _CONNECTIONS = frozenset({"socket.connect", "socket.sendto", "socket.sendmsg"})
+_CALLERS_OF_HOOKS = frozenset({"Transport._trace", "Transport._report_warnings"})  # on_request and on_warning
 _PROGRAMS = frozenset(
     {
         "subprocess.Popen",
@@ -52,4 +53,4 @@ def _is_in_client() -> bool:
     frame = inspect.currentframe()
     while frame is not None and not frame.f_globals.get("__name__", "").startswith("informers.transport."):
         frame = frame.f_back
-    return frame is not None
+    return frame is not None and frame.f_code.co_qualname not in _CALLERS_OF_HOOKS

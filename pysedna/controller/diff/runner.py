@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Iterator, Sequence
+import threading
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any, NoReturn
 
 from informers import ApiError, InformersError, Object, ResourceInfo
@@ -30,6 +33,7 @@ from pysedna.controller.tasks import ObjectTasks
 
 _SYNC_SECONDS = 120.0
 _RECONCILE_SECONDS = 60.0  # a function that waits for one of its writes to take effect would never return
+_HANG_SECONDS = _RECONCILE_SECONDS + 5  # for a function that sends no request, and so does not notice its deadline
 _EVENTS = (("", "Event"), ("events.k8s.io", "Event"))
 
 
@@ -95,7 +99,10 @@ class Runner:
         return _with_recording(Preview("Module", "", source), recording, recording.secrets.redactor())
 
     def preview(self, target: Target) -> Preview:
-        """Reconcile one object. What its functions raise becomes the error of the result."""
+        """Reconcile one object. What its functions raise becomes the error of the result.
+
+        :raises ControllerError: a function hangs. Do not go on, or its later writes would be shown for other objects
+        """
         recording = self._dry_run.recording = Recording()
         recording.secrets.add(SECRET, self._known_secrets)
         result = Preview(target.info.kind, *target.obj.key, is_paused(target.obj))
@@ -103,12 +110,14 @@ class Runner:
         for controller in target.controllers:
             attempt = self._attempt(controller)
             try:
-                _reconcile(controller, target.obj, attempt, children)
-            except (Exception, SystemExit) as error:  # noqa: BLE001 - the other objects can still be previewed
-                if not any(error is each.error for each in children):  # that one is shown with its child
-                    result = replace(result, error=_describe(error))
+                error = _start(partial(_reconcile, controller, target.obj, attempt, children)).exception(_HANG_SECONDS)
+            except TimeoutError:
+                name = f"{target.info.kind} {target.obj.key}"
+                raise ControllerError(f"the reconcile of {name} has not returned after {_HANG_SECONDS:g} s") from None
             finally:
                 attempt.close()
+            if error is not None and not any(error is each.error for each in children):  # that is shown with its child
+                result = replace(result, error=_describe(error))
         # The name of a child is no secret, even if a Secret has it as a host name.
         redact = recording.secrets.redactor(public={child.key.name for each in children for child in each.outcomes})
         result = _with_recording(result, recording, redact)
@@ -160,6 +169,20 @@ def _is_shown(child: ChildId, entry: Entry) -> bool:
     """Leave out Events, and the pods that are held only until their StatefulSet has been replaced."""
     is_held = child.kind == "Pod" and marks.HELD_FOR in (entry.after or {}).get("metadata", {}).get("labels", {})
     return child[:2] not in _EVENTS and not is_held
+
+
+def _start(function: Callable[[], None]) -> Future[None]:
+    """Call `function` on a daemon thread, so that neither it nor the threads that it starts delay our exit."""
+    future: Future[None] = Future()
+
+    def run() -> None:
+        try:
+            future.set_result(function())
+        except BaseException as error:  # noqa: BLE001 - even after sys.exit, the other objects can be previewed
+            future.set_exception(error)
+
+    threading.Thread(target=run, name="preview", daemon=True).start()
+    return future
 
 
 def _reconcile(controller: Controller, obj: Object, attempt: Attempt, children: list[ChildSet]) -> None:

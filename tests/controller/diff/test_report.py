@@ -106,3 +106,13 @@ def test_the_text_begins_with_the_warnings_and_shows_the_changed_lines_of_a_file
         *("warning: another name", "", "Shop x", "  the same for b (paused)", "  change ConfigMap a", "    data.file"),
         *("        d", "        e", "      - f", "      + F", "        g", "", "2 objects: 2 change, 1 is paused"),
     ]
+
+
+@pytest.mark.parametrize(
+    ("new", "expected"),
+    [("a\n", ["  a", "+ "]), ("a\r", ["- a", r"+ 'a\r'"]), ("\x1b[2J", ["- a", r"+ '\x1b[2J'"])],
+)
+def test_invisible_characters_are_shown_and_do_not_reach_the_terminal(new: str, expected: list[str]) -> None:
+    previews = [Preview("Shop", "", "a", changes=(Change("change", "Job", "", "a", fields=(Field("x", "a", new),)),))]
+    lines = [click.unstyle(line).removeprefix(" " * 6) for line in render(previews, [], summarize(previews))]
+    assert lines[3:-2] == expected

@@ -1,6 +1,7 @@
 """What a preview shows for one object, on both clusters."""
 
 import secrets
+import threading
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
@@ -9,7 +10,8 @@ import pytest
 
 from informers import AlreadyExistsError, Client
 from pysedna import Context, Manager, Owns
-from pysedna.controller import CacheOptions
+from pysedna.controller import CacheOptions, ControllerError
+from pysedna.controller.diff import runner as runner_module
 from pysedna.controller.diff.changes import Field
 from pysedna.controller.diff.dry_run import DryRun
 from pysedna.controller.diff.report import Preview
@@ -128,6 +130,26 @@ def test_a_checksum_of_a_changed_secret_restarts_the_pods(site: Site, read: Call
     result = site.preview(version("a-much-longer-password"))
     assert outline(result) == ["change Secret login", "change Deployment web, pods restart"]
     assert result.changes[0].fields == (Field("data.password", "(hidden)", "(hidden)"),)
+
+
+def test_a_copy_of_a_secret_is_hidden_even_if_it_is_indented_or_a_key(site: Site) -> None:
+    def function(context: Context) -> None:
+        login = child(SECRET, "login", stringData={"token": "hunter-1", "file": "hunter-2\nhunter-3\n"})
+        data = {"hunter-1": "admin", "config": "file: |\n  hunter-2\n  hunter-3\n"}
+        context.apply_children([login, child(CONFIG_MAP, "old", data=data), child(CONFIG_MAP, "new", data=data)])
+
+    site.run(children([child(CONFIG_MAP, "old", data={"config": ""})]))
+    result = site.preview(function)
+    assert len(outline(result)) == 3
+    assert "hunter" not in repr(result)
+
+
+def test_a_function_that_hangs_ends_the_preview(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(runner_module, "_HANG_SECONDS", 0.01)
+    released = threading.Event()
+    with pytest.raises(ControllerError, match=r"ServiceAccount \S+/site has not returned"):
+        site.preview(lambda context: released.wait(10))
+    released.set()
 
 
 def test_a_paused_object_is_previewed_but_a_paused_child_is_held(site: Site) -> None:
