@@ -32,6 +32,7 @@ from tests.controller.diff.previewing import (
 )
 
 CRD, GADGET = ("apiextensions.k8s.io/v1", "CustomResourceDefinition"), ("diff.example.com/v1", "Gadget")
+CLAIM = ("v1", "PersistentVolumeClaim")
 PAUSED = {"metadata": {"annotations": {"pysedna.io/paused": "true"}}}
 ONLY_REAL = pytest.mark.parametrize("cluster", [pytest.param("real", marks=pytest.mark.kube)], indirect=True)
 Function = Callable[[Context], object]
@@ -191,10 +192,13 @@ def test_the_outcomes_for_a_stateful_set_are_told_apart(site: Site) -> None:
             database(service="peers"),
             "delete Pod db-0, pods stop; replace StatefulSet db, pods restart, claims are kept",
         ),
-        (database(size="1Mi"), "refused StatefulSet db"),
         (children([]), "delete StatefulSet db, pods stop, data is deleted"),
     ]:
         assert "; ".join(outline(site.preview(function))) == expected
+    claim = stored.to_dict()["spec"]["volumeClaimTemplates"][0]["spec"]
+    with suppress(AlreadyExistsError):
+        site.client.resource(CLAIM).create(child(CLAIM, "data-db-0", site.namespace, spec=claim))
+    assert outline(site.preview(database(size="1Mi"))) == ["refused StatefulSet db"]
 
 
 @ONLY_REAL
@@ -209,7 +213,7 @@ def test_the_outcomes_for_a_stateful_set_are_told_apart(site: Site) -> None:
     ],
 )
 def test_the_storage_class_decides_whether_a_claim_grows(site: Site, can_grow: bool, expected: list[str]) -> None:
-    kind, claims = ("storage.k8s.io/v1", "StorageClass"), site.client.resource("v1", "PersistentVolumeClaim")
+    kind, claims = ("storage.k8s.io/v1", "StorageClass"), site.client.resource(CLAIM)
     site.client.resource(kind).create(child(kind, site.namespace, provisioner="a.b/c", allowVolumeExpansion=can_grow))
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     metadata = {"name": "data-db-0", "namespace": site.namespace}
