@@ -135,7 +135,7 @@ def _silenced(output: io.StringIO) -> Iterator[None]:
 
 
 def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple[list["Preview"], list[str]]:
-    from pysedna.controller import Manager
+    from pysedna.controller import ControllerError, Manager
     from pysedna.controller.diff.guard import restrict_process
     from pysedna.controller.diff.runner import Runner
 
@@ -150,7 +150,11 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
         with runner.targets() as targets:
             start = runner.start(str(options.controller))
             targets = _select(targets, options.objects)
-            previews = [runner.preview(target) for target in _with_progress(targets, terminal)]
+            try:
+                previews = [runner.preview(target) for target in _with_progress(targets, terminal)]
+            except ControllerError as error:  # a function hangs. If it is async, leaving the block would wait for it
+                click.echo(f"error: {error}", terminal)
+                os._exit(_ERROR)
             others = runner.other_names(targets) if any(each.changes or each.error for each in previews) else []
     warnings = [
         f"the children belong to the reconciler {other}, but this manager is named {name}. "

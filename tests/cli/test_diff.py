@@ -92,6 +92,15 @@ FAILING = {
 }
 
 
+HANG = """
+from pysedna.controller.diff import runner
+runner._HANG_SECONDS = 0.1
+
+async def reconcile(obj, context):
+    threading.Event().wait()
+"""
+
+
 class Operator:
     def __init__(self, cluster: LocalCluster, folder: Path) -> None:
         self.cluster, self.folder = cluster, folder
@@ -167,8 +176,9 @@ def test_the_flag_allows_lifespans_and_subprocesses_but_writes_stay_dry_runs(ope
         ("missing", "", 2, "serviceaccount/missing does not exist"),
         ("exit", "1 / 0", 2, "ZeroDivisionError"),
         ("exit", "swallowed(lambda: os.system('true'))", 2, "it tried to start a subprocess"),
+        ("exit", HANG, 2, "ServiceAccount default/exit has not returned"),
     ],
-    ids=["no changes", "unknown object", "broken module", "refusal during the import"],
+    ids=["no changes", "unknown object", "broken module", "refusal during the import", "hang"],
 )
 def test_only_a_complete_preview_without_changes_exits_with_0(
     operator: Operator, name: str, tail: str, code: int, text: str

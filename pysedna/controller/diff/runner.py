@@ -171,9 +171,9 @@ def _is_shown(child: ChildId, entry: Entry) -> bool:
     return child[:2] not in _EVENTS and not is_held
 
 
-def _start(function: Callable[[], None]) -> Future[None]:
+def _start(function: Callable[[], object]) -> Future[object]:
     """Call `function` on a daemon thread, so that neither it nor the threads that it starts delay our exit."""
-    future: Future[None] = Future()
+    future: Future[object] = Future()
 
     def run() -> None:
         try:

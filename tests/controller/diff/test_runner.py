@@ -1,7 +1,6 @@
 """What a preview shows for one object, on both clusters."""
 
 import secrets
-import threading
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
@@ -10,8 +9,7 @@ import pytest
 
 from informers import AlreadyExistsError, Client
 from pysedna import Context, Manager, Owns
-from pysedna.controller import CacheOptions, ControllerError
-from pysedna.controller.diff import runner as runner_module
+from pysedna.controller import CacheOptions
 from pysedna.controller.diff.changes import Field
 from pysedna.controller.diff.dry_run import DryRun
 from pysedna.controller.diff.report import Preview
@@ -143,14 +141,6 @@ def test_a_copy_of_a_secret_is_hidden_even_if_it_is_indented_or_a_key(site: Site
     result = site.preview(function)
     assert len(outline(result)) == 3
     assert "hunter" not in repr(result)
-
-
-def test_a_function_that_hangs_ends_the_preview(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(runner_module, "_HANG_SECONDS", 0.01)
-    released = threading.Event()
-    with pytest.raises(ControllerError, match=r"ServiceAccount \S+/site has not returned"):
-        site.preview(lambda context: released.wait(10))
-    released.set()
 
 
 def test_a_paused_object_is_previewed_but_a_paused_child_is_held(site: Site) -> None:
