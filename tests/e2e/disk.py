@@ -1,7 +1,8 @@
 """Builds the guest's disk: Debian with a kubelet, containerd, and the images of this checkout.
 
 Debian, a compiler and the base images are built once. A change of the checkout repeats only the last step, which builds
-deploy/Dockerfile and writes the disk. No image is pulled: Debian's Python stands in for ``python:3.13-slim``.
+deploy/Dockerfile and writes the disk. No image is pulled: Debian's Python stands in for ``python:3.13-slim``, and
+its PostgreSQL for ``postgres:18``.
 """
 
 from __future__ import annotations
@@ -39,6 +40,7 @@ HOST_PACKAGES = {
 """The Debian package of each program that the host needs."""
 
 BASE_PACKAGES = "apt ca-certificates catatonit libstdc++6 python-is-python3 python3-pip python3-venv"
+DATABASE_PACKAGES = "postgresql-17"
 NODE_PACKAGES = """apparmor bpftool containerd containernetworking-plugins curl dbus iproute2 iptables kmod
     linux-image-cloud-amd64 mount openssh-server procps runc systemd-sysv tiny-initramfs tinyproxy-bin udev"""
 COMPILER_PACKAGES = "kmod make pahole"
@@ -64,8 +66,16 @@ CONDA_PACKAGES = (
 )
 
 SOURCES = """informers leaderelection pysedna qrm workqueue constraints.txt pyproject.toml setup.cfg deploy/Dockerfile
-    examples/federated_learning tests/e2e/disk.py tests/e2e/guest"""
+    examples/federated_learning examples/shop.py tests/e2e/disk.py tests/e2e/guest"""
 """The files and folders whose change needs a new disk."""
+
+MIGRATIONS = {
+    "books:1": "create table if not exists orders (id int primary key, item text)",
+    "books:2": "alter table orders add if not exists price int default 10",
+    "books:3": "create index if not exists items on orders (item)",
+    "books:broken": "alter table orders add customer text not null",  # fails if the table has rows
+}
+"""The images of a Shop's application, and what each does to the database."""
 
 # With the host's certificate authorities, pip also works behind a proxy that inspects TLS.
 _BUILD = ("build", "--isolation=chroot", "--pull=never", "--volume=/etc/ssl/certs:/etc/ssl/certs:ro")
@@ -97,10 +107,18 @@ def build_disk(report: Callable[[str], None]) -> Disk:
     return Disk(CACHE / "disk/disk.img", CACHE / f"node/boot/vmlinuz-{_kernel_release()}", programs)
 
 
+def shop_operators() -> dict[str, str]:
+    """The code in each image of the operator: examples/shop.py, and a version that requests memory for the database."""
+    source, probe = (ROOT / "examples/shop.py").read_text(), "    postgres.readinessProbe = "
+    assert probe in source
+    request = '    postgres.resources = core.ResourceRequirements(requests={"memory": "64Mi"})\n'
+    return {"shop:1": source, "shop:2": source.replace(probe, request + probe)}
+
+
 def _build_outdated(programs: Path, report: Callable[[str], None]) -> None:
     recipe = ""
     for name, inputs, build in (
-        ("base", BASE_PACKAGES, _build_base_images),
+        ("base", f"{BASE_PACKAGES} {DATABASE_PACKAGES}", _build_base_images),
         ("node", NODE_PACKAGES, partial(_bootstrap, packages=NODE_PACKAGES)),
         ("compiler", COMPILER_PACKAGES, _bootstrap_compiler),
         ("disk", f"{programs} {_digest_of_sources()}", partial(_write_disk, programs=programs)),
@@ -150,6 +168,10 @@ def _build_base_images(folder: Path) -> None:
         "numpy:1", GUEST, "FROM python:3.13-slim", "RUN pip install --no-cache-dir --break-system-packages numpy"
     )
     shutil.rmtree(debian)
+    _bootstrap(debian, DATABASE_PACKAGES)
+    path = "ENV PATH=/usr/lib/postgresql/17/bin:/usr/sbin:/usr/bin"
+    _build_image("postgresql:17", debian, "FROM scratch", "COPY . /", path)
+    shutil.rmtree(debian)
 
 
 def _write_disk(folder: Path, programs: Path) -> None:
@@ -161,8 +183,9 @@ def _write_disk(folder: Path, programs: Path) -> None:
     with tempfile.TemporaryDirectory() as projects:
         _run("pysedna", "new", "demo", cwd=projects)
         _buildah(*_BUILD, "--tag=demo:1", f"--build-context=pysedna={ROOT}", Path(projects, "demo"))
-    for image in ("pause:1", "pysedna:0.1.0", "worker:1", "hog:1", "demo:1", "lc:1", "python:3.13-slim"):
-        archive = node / f"mnt/{image.partition(':')[0]}.tar"
+    shop = _build_shop()
+    for image in ("pause:1", "pysedna:0.1.0", "worker:1", "hog:1", "demo:1", "lc:1", "python:3.13-slim", *shop):
+        archive = node / f"mnt/{image.replace(':', '-')}.tar"
         archive.unlink(missing_ok=True)
         _buildah("push", image, f"docker-archive:{archive}:{image}")
     _buildah("rmi", "--prune")
@@ -190,6 +213,21 @@ def _build_local_controller() -> None:
     else:
         start = 'ENTRYPOINT ["catatonit", "--", "python", "/local_controller.py"]'
         _build_image("lc:1", GUEST, "FROM pysedna:0.1.0", "COPY local_controller.py /", "USER 0", start)
+
+
+def _build_shop() -> list[str]:
+    """Build the images of a Shop and of its operator, and return their names."""
+    start = ("COPY postgres.sh /", 'ENTRYPOINT ["/postgres.sh"]', "STOPSIGNAL SIGINT")  # SIGTERM waits for the clients
+    _build_image("postgres:18", GUEST, "FROM postgresql:17", *start)
+    for image, sql in MIGRATIONS.items():
+        start = ("COPY books.sh /", 'ENTRYPOINT ["/books.sh"]', f'ENV MIGRATION="{sql}"')
+        _build_image(image, GUEST, "FROM postgresql:17", *start)
+    operators = shop_operators()
+    with tempfile.TemporaryDirectory() as folder:
+        for image, source in operators.items():
+            Path(folder, "shop.py").write_text(source)
+            _build_image(image, Path(folder), "FROM pysedna:0.1.0", "COPY --chmod=644 shop.py /")
+    return ["postgres:18", *MIGRATIONS, *operators]
 
 
 def _build_image(tag: str, context: Path, *dockerfile: str) -> None:

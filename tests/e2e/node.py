@@ -43,10 +43,10 @@ KERNEL_OPTIONS = (
 )
 
 
-def until(probe: Callable[[], T | None], what: str) -> T:
+def until(probe: Callable[[], T | None], what: str, *, retry_on: tuple[type[Exception], ...] = ()) -> T:
     """`eventually`, at the pace of the guest."""
     __tracebackhide__ = True
-    return eventually(probe, what, timeout=TIMEOUT, interval=1)
+    return eventually(probe, what, timeout=TIMEOUT, interval=1, retry_on=retry_on)
 
 
 class Node:
@@ -158,11 +158,11 @@ def _control_plane(folder: Path) -> ControlPlane:
         "egressSelections": [{"name": "cluster", "connection": connection}],
     }
     (folder / "egress.json").write_text(json.dumps(egress))
-    controllers = ("daemonset", "endpoints", "endpointslice", "root-ca-certificate-publisher")
+    controllers = "daemonset endpoints endpointslice persistentvolume-binder root-ca-certificate-publisher statefulset"
     return ControlPlane(
         folder=folder,
         settings=replace(Settings.from_environment(), use_existing_cluster=False, start_timeout=TIMEOUT),
-        controllers=(*CONTROLLERS, *(f"{name}-controller" for name in controllers)),
+        controllers=(*CONTROLLERS, *(f"{name}-controller" for name in controllers.split())),
         api_server_args=(
             f"--advertise-address={API_SERVER}",
             "--endpoint-reconciler-type=lease",
