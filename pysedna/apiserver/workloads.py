@@ -1,17 +1,22 @@
-"""A small model of what a cluster does with workloads. Pure.
+"""A small model of what a cluster does with workloads. Pure, except for `send`.
 
-`moves` returns one step of the workload controllers, the scheduler and the kubelet, so that a controller sees the
-states in between. A Deployment owns its pods directly and replaces them all once the first is ready, there is one node,
-and a Job does not retry. A StatefulSet follows the order of the real controller, since operators depend on it.
+`step` returns the next requests of the controller of one workload; the embedded cluster runs it beside its own nodes.
+`moves` adds a scheduler and a kubelet with one node, for `assert_converges`. Both do one step at a time, so that an
+operator sees the states in between.
+
+A Deployment owns its pods directly and replaces them all once the first new one is ready, and a Job does not retry. A
+StatefulSet follows the order of the real controller, since operators depend on it.
 """
 
 from __future__ import annotations
 
 import json
 import zlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from itertools import islice
 from typing import Literal, NamedTuple
 
+from informers import Client, LabelSelector, ObjectKey
 from informers.objects.views import Json
 
 BROKEN = "cannot-start"
@@ -32,23 +37,63 @@ class Move(NamedTuple):
     fields: Json | None = None
 
 
+def send(client: Client, move: Move) -> None:
+    """Send the request of a move. Raises ApiError, also if another object has taken the name."""
+    verb, obj, fields = move
+    metadata, resource = obj["metadata"], client.resource(obj["apiVersion"], obj["kind"])
+    key = ObjectKey(metadata.get("namespace", ""), metadata.get("name", ""))
+    if verb == "create":
+        resource.create(obj)
+    elif verb == "patch":
+        resource.patch(key, fields or {})
+    elif verb == "bind":
+        binding = {"apiVersion": "v1", "kind": "Binding", "target": {"name": NODE}}
+        resource.create(binding | {"metadata": key._asdict()}, subresource="binding")
+    elif verb == "report":
+        status = dict.fromkeys(obj.get("status", ())) | (fields or {})
+        resource.patch(key, {"metadata": {"uid": metadata["uid"]}, "status": status}, subresource="status")
+    else:
+        resource.delete(key, uid=metadata["uid"], grace_period=0 if verb == "remove" else None)
+
+
+def step(
+    obj: Json,
+    objects: Sequence[Json],
+    now: str,
+    *,
+    nodes: Sequence[str],
+    is_stuck: Callable[[Json], bool] = lambda _: False,
+) -> Iterator[Move]:
+    """Yield what the controller of a workload or claim does next.
+
+    :param objects: at least its pods and claims, the oldest first
+    :param now: a timestamp
+    :param nodes: the nodes on which a DaemonSet runs
+    :param is_stuck: whether a pod will never be ready. Its Deployment then exceeds the progress deadline at once.
+    """
+    match obj["apiVersion"], obj["kind"]:
+        case "v1", "PersistentVolumeClaim":
+            size = obj.get("spec", {}).get("resources", {}).get("requests", {})
+            yield from _report(obj, phase="Bound", capacity=size)
+        case "apps/v1", "Deployment":
+            yield from _deployment(obj, _pods_of(obj, objects), is_stuck)
+        case "apps/v1", "DaemonSet":
+            yield from _daemon_set(obj, _pods_of(obj, objects), nodes)
+        case "apps/v1", "StatefulSet":
+            yield from _stateful_set(obj, objects)
+        case "batch/v1", "Job":
+            yield from _job(obj, _pods_of(obj, objects), now)
+
+
 def moves(objects: Sequence[Json], now: str) -> Iterator[Move]:
-    """Yield what happens next. `now` is a timestamp."""
+    """Yield what happens next in a cluster with one node. `now` is a timestamp."""
     for obj in objects:
         if _is_deleted(obj):
             continue
-        match obj["apiVersion"], obj["kind"]:
-            case "v1", "Pod":
-                yield from _pod(obj, now)
-            case "v1", "PersistentVolumeClaim":
-                size = obj.get("spec", {}).get("resources", {}).get("requests", {})
-                yield from _report(obj, phase="Bound", capacity=size)
-            case "apps/v1", "Deployment" | "DaemonSet":
-                yield from _replicated(obj, _pods_of(obj, objects))
-            case "apps/v1", "StatefulSet":
-                yield from _stateful_set(obj, objects)
-            case "batch/v1", "Job":
-                yield from _job(obj, _pods_of(obj, objects), now)
+        if (obj["apiVersion"], obj["kind"]) == ("v1", "Pod"):
+            yield from _pod(obj, now)
+        else:
+            yield from map(_scheduled, step(obj, objects, now, nodes=[NODE], is_stuck=_has_failed_to_start))
 
 
 def terminations(objects: Sequence[Json]) -> Iterator[Move]:
@@ -96,6 +141,17 @@ def blocking_pods(objects: Sequence[Json]) -> Iterator[Json]:
 # Pods
 
 
+def _scheduled(move: Move) -> Move:
+    """Give a new pod its node at once, which saves a request per pod."""
+    if (move.verb, move.obj["kind"]) != ("create", "Pod") or is_unschedulable(move.obj):
+        return move
+    return Move("create", move.obj | {"spec": {"nodeName": NODE} | move.obj["spec"]})
+
+
+def _has_failed_to_start(pod: Json) -> bool:
+    return is_broken(pod) and bool(pod.get("status", {}).get("conditions"))
+
+
 def _pod(pod: Json, now: str) -> Iterator[Move]:
     spec, phase = pod.get("spec", {}), _phase(pod)
     restarts = spec.get("restartPolicy", "Always") == "Always"
@@ -136,62 +192,102 @@ def _new_pod(owner: Json, labels: Json, name: str = "", **spec: object) -> Move:
         "namespace": parent["namespace"],
         "labels": template.get("metadata", {}).get("labels", {}) | labels,
         "annotations": template.get("metadata", {}).get("annotations", {}),
+        "finalizers": template.get("metadata", {}).get("finalizers", []),
         "ownerReferences": [_reference(owner)],
     }
-    node = {} if is_unschedulable(template) else {"nodeName": NODE}
-    return Move(
-        "create", {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": node | template["spec"] | spec}
-    )
+    return Move("create", {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": template["spec"] | spec})
 
 
 # Deployments, DaemonSets and Jobs
 
 
-def _replicated(obj: Json, pods: Sequence[Json]) -> Iterator[Move]:
-    spec, count = obj["spec"], obj["spec"].get("replicas", 1)
-    alive = [pod for pod in pods if not _is_deleted(pod) and not has_finished(pod)]
-    new = [pod for pod in alive if _is_updated(pod, obj)]
-    old = [pod for pod in pods if not _is_updated(pod, obj)]
+def _deployment(obj: Json, pods: Sequence[Json], is_stuck: Callable[[Json], bool]) -> Iterator[Move]:
+    count, alive = obj["spec"].get("replicas", 1), [*filter(_is_active, pods)]
+    new, old = _by_revision(obj, pods)
     ready, has_rolled = sum(map(_is_ready, alive)), sum(map(_is_ready, new)) >= count
-    if obj["kind"] == "DaemonSet":
-        counts = {"currentNumberScheduled": min(len(alive), 1), "updatedNumberScheduled": len(new)}
-        status: Json = {
-            "desiredNumberScheduled": 1,
-            "numberReady": min(ready, 1),
-            "numberAvailable": min(ready, 1),
-            **counts,
-        }
-    else:
-        progress = {"status": "True", "reason": "NewReplicaSetAvailable" if has_rolled else "ReplicaSetUpdated"}
-        if any(is_broken(pod) and pod.get("status", {}).get("conditions") for pod in new):
-            progress = {"status": "False", "reason": "ProgressDeadlineExceeded"}
-        conditions = [{"type": "Available", "status": str(ready >= count)}, {"type": "Progressing", **progress}]
-        unavailable = max(count, len(alive)) - ready
-        counts = {"replicas": len(alive), "updatedReplicas": len(new), "unavailableReplicas": unavailable}
-        status = {"readyReplicas": ready, "availableReplicas": ready, "conditions": conditions, **counts}
-    yield from _report(obj, observedGeneration=obj["metadata"]["generation"], **status)
-    recreates = spec.get("strategy", {}).get("type") == "Recreate"
+    progress = {"status": "True", "reason": "NewReplicaSetAvailable" if has_rolled else "ReplicaSetUpdated"}
+    if any(map(is_stuck, new)):
+        progress = {"status": "False", "reason": "ProgressDeadlineExceeded"}
+    yield from _report(
+        obj,
+        observedGeneration=obj["metadata"]["generation"],
+        replicas=len(alive),
+        updatedReplicas=len(new),
+        readyReplicas=ready,
+        availableReplicas=ready,
+        unavailableReplicas=max(count, len(alive)) - ready,
+        conditions=[{"type": "Available", "status": str(ready >= count)}, {"type": "Progressing", **progress}],
+    )
+    if not (obj["spec"].get("paused") and old):
+        yield from _replace(obj, new, old, count)
+
+
+def _daemon_set(obj: Json, pods: Sequence[Json], nodes: Sequence[str]) -> Iterator[Move]:
+    on_node: dict[str, list[Json]] = {node: [] for node in nodes}
+    for pod in pods:
+        on_node.setdefault(pod["spec"].get("nodeName", ""), []).append(pod)
+    # As in Kubernetes, the oldest pod of a node counts. So a node is not up to date until its old pod is deleted.
+    oldest = [pod for node in nodes for pod in islice(filter(_is_active, on_node[node]), 1)]
+    ready = sum(map(_is_ready, oldest))
+    yield from _report(
+        obj,
+        observedGeneration=obj["metadata"]["generation"],
+        desiredNumberScheduled=len(nodes),
+        currentNumberScheduled=len(oldest),
+        updatedNumberScheduled=sum(_is_updated(pod, obj) for pod in oldest),
+        numberReady=ready,
+        numberAvailable=ready,
+    )
+    for node, present in on_node.items():
+        yield from _replace(obj, *_by_revision(obj, present), count=int(node in nodes), nodeName=node)
+
+
+def _by_revision(obj: Json, pods: Sequence[Json]) -> tuple[list[Json], list[Json]]:
+    """Return the active pods of the current template, the ready ones first, and all pods of other templates."""
+    revision, new, old = _revision(obj), list[Json](), list[Json]()
+    for pod in pods:
+        if pod["metadata"].get("labels", {}).get(_TEMPLATE_HASH) != revision:
+            old.append(pod)
+        elif _is_active(pod):
+            new.append(pod)
+    return sorted(new, key=_is_ready, reverse=True), old
+
+
+def _replace(obj: Json, new: Sequence[Json], old: Sequence[Json], count: int, **spec: object) -> Iterator[Move]:
+    """Get to `count` new pods. Old pods that are ready stay until these are, unless the strategy is Recreate."""
+    recreates = obj["spec"].get("strategy", {}).get("type") == "Recreate"
+    ready = sum(map(_is_ready, new))
     if not (recreates and old):
-        wanted = min(count, 1) if any(map(_is_ready, old)) and not any(map(_is_ready, new)) else count
-        yield from (_new_pod(obj, {_TEMPLATE_HASH: _revision(obj)}) for _ in range(wanted - len(new)))
-    to_delete = new[count:] + [pod for pod in old if recreates or has_rolled or not _is_ready(pod)]
-    yield from (Move("delete", pod) for pod in to_delete if not _is_deleted(pod))
+        wanted = min(count, 1) if any(map(_is_ready, old)) and not ready else count
+        yield from (_new_pod(obj, {_TEMPLATE_HASH: _revision(obj)}, "", **spec) for _ in range(wanted - len(new)))
+    outdated = [pod for pod in old if recreates or ready >= count or not _is_ready(pod)]
+    yield from (Move("delete", pod) for pod in (*new[count:], *outdated) if not _is_deleted(pod))
 
 
 def _job(job: Json, pods: Sequence[Json], now: str) -> Iterator[Move]:
-    if job["spec"].get("suspend") or has_finished(job):
+    if has_finished(job):
         return
-    phases = [_phase(pod) for pod in pods]
-    count, succeeded, failed = job["spec"].get("completions", 1), phases.count("Succeeded"), phases.count("Failed")
+    if job["spec"].get("suspend"):
+        yield from _report(job, conditions=[{"type": "Suspended", "status": "True", "reason": "JobSuspended"}])
+        yield from (Move("delete", pod) for pod in pods if _is_active(pod))
+        return
+    # A pod that fails because it is deleted does not count: a Job without retries would fail with it.
+    phases = [_phase(pod) for pod in pods if not (_is_deleted(pod) and _phase(pod) == "Failed")]
+    parallelism = job["spec"].get("parallelism", 1)
+    count = job["spec"].get("completions", max(parallelism, 1))
+    succeeded, failed = phases.count("Succeeded"), phases.count("Failed")
     status = {"startTime": job.get("status", {}).get("startTime", now), "succeeded": succeeded, "failed": failed}
     ended = {"status": "True", "lastTransitionTime": now}
     if failed:
         yield from _report(job, **status, conditions=[{"type": "Failed", "reason": "BackoffLimitExceeded", **ended}])
     elif succeeded >= count:
-        yield from _report(job, **status, completionTime=now, conditions=[{"type": "Complete", **ended}])
+        complete = {"type": "Complete", "reason": "CompletionsReached", **ended}
+        yield from _report(job, **status, completionTime=now, conditions=[complete])
     else:
-        yield from _report(job, **status, active=count - succeeded)
-        yield from (_new_pod(job, {"job-name": job["metadata"]["name"]}) for _ in range(count - len(pods)))
+        active = min(parallelism, count - succeeded)
+        yield from _report(job, **status, active=active, ready=sum(map(_is_ready, pods)))
+        missing = succeeded + active - len(phases)
+        yield from (_new_pod(job, {"job-name": job["metadata"]["name"]}) for _ in range(missing))
 
 
 # StatefulSets
@@ -203,7 +299,8 @@ def _stateful_set(obj: Json, objects: Sequence[Json]) -> Iterator[Move]:
     named = [pod for pod in near if pod["kind"] == "Pod" and _ordinal(pod, name) is not None]
     for pod in named:
         references = pod["metadata"].get("ownerReferences") or []
-        if not any(each.get("controller") for each in references) and not _is_deleted(pod):
+        is_orphan = not any(each.get("controller") for each in references) and not _is_deleted(pod)
+        if is_orphan and LabelSelector.from_dict(spec["selector"]).matches(pod["metadata"].get("labels", {})):
             yield Move("patch", pod, {"metadata": {"ownerReferences": [*references, _reference(obj)]}})
             return
     pods = {number: pod for pod in _pods_of(obj, near) if (number := _ordinal(pod, name)) is not None}
@@ -288,16 +385,19 @@ def _rolls(obj: Json) -> bool:
 # Reading and writing objects
 
 
+def same_status(status: object, other: object) -> bool:
+    """Whether two statuses differ only in what the server adds or drops, such as zeros and null timestamps."""
+    return _without_empty(status) == _without_empty(other)
+
+
 def _report(obj: Json, **status: object) -> Iterator[Move]:
-    status = {name: value for name, value in status.items() if value}
-    if _without_empty(status) != _without_empty(obj.get("status", {})):
-        yield Move("report", obj, status)
+    if not same_status(status, obj.get("status", {})):
+        yield Move("report", obj, {name: value for name, value in status.items() if value})
 
 
 def _without_empty(value: object) -> object:
-    """Return a value without what the server adds or drops, such as the null timestamps of a condition."""
     if isinstance(value, dict):
-        return {name: _without_empty(item) for name, item in value.items() if item}
+        return {name: stated for name, item in value.items() if (stated := _without_empty(item))}
     return [*map(_without_empty, value)] if isinstance(value, list) else value
 
 
@@ -330,6 +430,10 @@ def _is_updated(pod: Json, owner: Json) -> bool:
 
 def _is_ready(pod: Json) -> bool:
     return not _is_deleted(pod) and _has_condition(pod, "Ready")
+
+
+def _is_active(pod: Json) -> bool:
+    return not _is_deleted(pod) and not has_finished(pod)
 
 
 def _is_deleted(obj: Json) -> bool:

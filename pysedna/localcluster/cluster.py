@@ -161,7 +161,7 @@ class LocalCluster:
                 server.listeners.append(graph.on_commit)
                 return graph
 
-            setup_controllers(manager, server.call(index_objects), job_backoff=options.backoff_base)
+            setup_controllers(manager, server.call(index_objects))
         setup_cluster_nodes(manager, nodes=simulated, options=options, process_nodes=self._process_nodes)
         self._controllers = threading.Thread(
             target=manager.run, args=(self._stop_controllers,), name="localcluster-controllers", daemon=True

@@ -1,4 +1,4 @@
-"""The model of workloads in `assert_converges` against kube-controller-manager. The test plays only the kubelet.
+"""The model of workloads against kube-controller-manager. The test plays only the kubelet.
 
 A history is a manifest and then steps: a patch of its spec, or the name of a pod to delete. After each, the real
 controllers must get to the state in which the model rests. If they went on from there, the order of events shows it.
@@ -19,7 +19,6 @@ from pysedna.apiserver import workloads
 from pysedna.apiserver.workloads import BROKEN
 from pysedna.controller import readiness
 from pysedna.testing import ControlPlane
-from pysedna.testing.convergence.world import send
 from tests.support.waiting import eventually
 from tests.support.workloads import empty_world, job, settle, stateful_set, template, workload
 
@@ -100,7 +99,7 @@ def run_pods_until(real: Client, kind: tuple[str, str], key: ObjectKey, expected
         moves = [*workloads.terminations(pods), *workloads.moves(pods, "2026-01-01T00:00:00Z")]
         for move in moves:
             with suppress(NotFoundError):
-                send(real, move)
+                workloads.send(real, move)
         if not moves:
             actual = observe(real, kind, key)
             assert actual == expected, f"the real controllers have {actual}, and the model has {expected}"

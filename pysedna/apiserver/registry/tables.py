@@ -171,6 +171,19 @@ def _replica_set(obj: Json, now: float) -> Cells:
     return [*counts, *_template(spec)]
 
 
+def _stateful_set(obj: Json, now: float) -> Cells:
+    spec, status = obj["spec"], obj.get("status") or {}
+    return [f"{status.get('readyReplicas', 0)}/{spec['replicas']}", *_template(spec)[:2]]
+
+
+def _daemon_set(obj: Json, now: float) -> Cells:
+    spec, status = obj["spec"], obj.get("status") or {}
+    counts = "desiredNumberScheduled currentNumberScheduled numberReady updatedNumberScheduled numberAvailable"
+    labels = ((spec.get("template") or {}).get("spec") or {}).get("nodeSelector") or {}
+    nodes = ",".join(f"{name}={value}" for name, value in sorted(labels.items())) or "<none>"
+    return [*(status.get(name, 0) for name in counts.split()), nodes, *_template(spec)]
+
+
 def _job(obj: Json, now: float) -> Cells:
     spec, status = obj["spec"], obj.get("status") or {}
     parallelism = spec.get("parallelism", 0)
@@ -285,6 +298,11 @@ _TABLES: dict[str, tuple[str, _Row]] = {
         "Name|Scope|Versions|Created At:date|+Group|+Kind|+ShortNames|+Established:boolean",
         _definition,
     ),
+    "daemonsets.apps": (
+        "Name|Desired:integer|Current:integer|Ready:integer|Up-to-date:integer|Available:integer|Node Selector|Age|"
+        + _WIDE,
+        _daemon_set,
+    ),
     "deployments.apps": (f"Name|Ready|Up-to-date|Available|Age|{_WIDE}", _deployment),
     "events": ("Last Seen|Type|Reason|Object|+Subobject|+Source|Message|+First Seen|+Count|+Name", _event),
     "horizontalpodautoscalers.autoscaling": (
@@ -306,6 +324,7 @@ _TABLES: dict[str, tuple[str, _Row]] = {
     "replicasets.apps": (f"Name|Desired:integer|Current:integer|Ready:integer|Age|{_WIDE}", _replica_set),
     "secrets": ("Name|Type|Data:integer|Age", _data),
     "services": ("Name|Type|Cluster-IP|External-IP|Port(s)|Age|+Selector", _service),
+    "statefulsets.apps": ("Name|Ready|Age|+Containers|+Images", _stateful_set),
     "validatingwebhookconfigurations.admissionregistration.k8s.io": _WEBHOOKS,
 }
 

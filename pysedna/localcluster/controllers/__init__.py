@@ -1,4 +1,4 @@
-"""The controllers of the embedded cluster: garbage collection, namespaces, Deployments, Jobs and simulated nodes.
+"""The controllers of the embedded cluster: garbage collection, namespaces, workloads and simulated nodes.
 
 They are built on `informers`, `workqueue` and `pysedna.controller`, and talk to the API server over HTTP. Only the two
 that deal with all kinds read an index of its store, `object_graph`. The simulated nodes work with any API server.
@@ -12,10 +12,8 @@ from typing import TYPE_CHECKING
 from pysedna.apiserver.garbage.collector import GarbageCollector
 from pysedna.apiserver.garbage.object_graph import ObjectGraph
 from pysedna.controller import Manager
-from pysedna.localcluster.controllers.deployments import setup_deployments
-from pysedna.localcluster.controllers.jobs import setup_jobs
 from pysedna.localcluster.controllers.namespaces import setup_namespaces
-from pysedna.localcluster.controllers.replicasets import setup_replica_sets
+from pysedna.localcluster.controllers.workloads import setup_workloads
 from pysedna.localcluster.nodes.node_keeper import register_nodes
 from pysedna.localcluster.nodes.node_options import NodeOptions
 from pysedna.localcluster.nodes.simulated_nodes import setup_nodes, setup_simulation, simulated_node
@@ -26,18 +24,15 @@ if TYPE_CHECKING:
 __all__ = ["NodeOptions", "setup_cluster_nodes", "setup_controllers", "setup_nodes"]
 
 
-def setup_controllers(manager: Manager, graph: ObjectGraph, *, job_backoff: float) -> None:
+def setup_controllers(manager: Manager, graph: ObjectGraph) -> None:
     """Add the controllers that stand in for kube-controller-manager.
 
     :param manager: runs them; its client must lead to the embedded API server.
     :param graph: the index of that server's objects.
-    :param job_backoff: seconds before the first failed pod of a Job is replaced.
     """
     manager.add(GarbageCollector(manager.client, graph))
     setup_namespaces(manager, graph)
-    setup_replica_sets(manager)
-    setup_deployments(manager)
-    setup_jobs(manager, backoff=job_backoff)
+    setup_workloads(manager)
 
 
 def setup_cluster_nodes(

@@ -39,6 +39,17 @@ def choose(pod: JsonView, nodes: Sequence[JsonView], turn: int) -> tuple[str | N
     return None, f"0/{len(nodes)} nodes are available: {', '.join(reasons)}."
 
 
+def runs_daemon(spec: JsonView, node: JsonView, *, is_there: bool) -> bool:
+    """Whether a DaemonSet with this pod spec has a pod on the node. `is_there`: it already has one.
+
+    Such a pod tolerates cordoned and unready nodes, and a new taint does not remove it.
+    """
+    name = node["metadata"]["name"]
+    keys = [""] if is_there else [_UNSCHEDULABLE["key"], *_UNREADY.values()]  # the empty key matches every taint
+    tolerations = [*(spec.get("tolerations") or ()), *({"key": key, "operator": "Exists"} for key in keys)]
+    return (spec.get("nodeName") or name) == name and _obstacle({**spec, "tolerations": tolerations}, node) is None
+
+
 def placement(node: JsonView) -> tuple[Any, ...]:
     """The properties of a node that `choose` considers, for comparison."""
     spec = node.get("spec") or {}

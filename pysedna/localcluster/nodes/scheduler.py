@@ -20,7 +20,7 @@ def setup_scheduler(manager: Manager, own: Sequence[tuple[str, Mapping[str, str]
     pods = manager.informers.informer(POD).lister
     nodes = manager.informers.informer(NODE).lister
     scheduler = Scheduler(pods, nodes, own, manager.recorder("default-scheduler"))
-    node_changed = Watch(NODE, lambda node: scheduler.pending_pods(), predicates=[_placement_changed])
+    node_changed = Watch(NODE, lambda node: scheduler.pending_pods(), predicates=[placement_changed])
     manager.controller("pod-binder", POD, scheduler, predicates=[_is_unbound], watches=[node_changed])
 
 
@@ -28,8 +28,8 @@ def _is_unbound(event: Event) -> bool:
     return event.new is not None and not event.new["spec"].get("nodeName")
 
 
-def _placement_changed(event: Event) -> bool:
-    """Whether unschedulable pods may fit now. Heartbeats change nothing."""
+def placement_changed(event: Event) -> bool:
+    """Whether other pods may fit the node now. Heartbeats change nothing."""
     return event.old is None or event.new is None or placement(event.old) != placement(event.new)
 
 

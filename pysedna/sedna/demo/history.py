@@ -116,16 +116,17 @@ class History:
 
 
 def worker_place(pod: Object) -> Hashable | None:
-    """Return what must be unique among pods: job and worker name, and for pods of a Deployment also the ReplicaSet.
+    """Return what must be unique among pods: job and worker name, and for pods of a Deployment also their revision.
 
     It does not use the pod's name, which can never exist twice. Returns None for pods that are not workers.
     """
     job = next((uid for kind in JOB_KINDS if (uid := pod.labels.get(f"{kind}.sedna.io/uid"))), None)
     if job is None:
         return None
-    # A new template or Deployment creates a new ReplicaSet, whose pod may start while the old one is terminating.
-    replica_set = pod.controller.uid if pod.controller and pod.controller.kind == "ReplicaSet" else None
-    return job, environment(pod).get("WORKER_NAME"), replica_set
+    # The pod of a new template or Deployment may start while the old one is terminating.
+    owner = pod.controller if _is_replica(pod) else None
+    revision = None if owner is None else (owner.uid, pod.labels.get("pod-template-hash"))
+    return job, environment(pod).get("WORKER_NAME"), revision
 
 
 def is_running(pod: Object) -> bool:
@@ -139,9 +140,13 @@ def phase(pod: Object) -> str:
 
 
 def _is_being_replaced(pod: Object) -> bool:
-    # A ReplicaSet replaces a pod as soon as it is terminating; a bare pod is replaced only after it was deleted.
-    of_replica_set = pod.controller is not None and pod.controller.kind == "ReplicaSet"
-    return of_replica_set and (pod.deletion_timestamp is not None or phase(pod) in ("Succeeded", "Failed"))
+    # A replica is replaced as soon as it is terminating; a bare pod is replaced only after it was deleted.
+    return _is_replica(pod) and (pod.deletion_timestamp is not None or phase(pod) in ("Succeeded", "Failed"))
+
+
+def _is_replica(pod: Object) -> bool:
+    # In the embedded cluster, a Deployment owns its pods directly.
+    return pod.controller is not None and pod.controller.kind in ("ReplicaSet", "Deployment")
 
 
 def _carries(obj: Object, labels: Mapping[str, str] | None) -> bool:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 
-from informers import ApiError, Client, ObjectKey
+from informers import ApiError, ObjectKey
 from informers.kinds import JOB, NAMESPACE, POD
 from informers.objects.timestamps import rfc3339
 from informers.objects.views import Json
@@ -206,7 +206,7 @@ class World:
     def make(self, move: workloads.Move) -> None:
         """Send the request of a move. If the server refuses it, the workload stays as it is."""
         with suppress(ApiError):
-            send(self.client, move)
+            workloads.send(self.client, move)
             if move.verb == "report" and move.obj["kind"] == "Pod":
                 self._read_at_start.setdefault(move.obj["metadata"]["uid"], self._configuration(move.obj))
 
@@ -287,24 +287,6 @@ class World:
             if any(reference["uid"] in uids for reference in record.metadata.get("ownerReferences") or ())
             or record.metadata.get("annotations", {}).get(OWNER_UID) in uids
         ]
-
-
-def send(client: Client, move: workloads.Move) -> None:
-    """Send the request of a move. Raises ApiError."""
-    verb, obj, fields = move
-    metadata, resource = obj["metadata"], client.resource(obj["apiVersion"], obj["kind"])
-    key = ObjectKey(metadata.get("namespace", ""), metadata.get("name", ""))
-    if verb == "create":
-        resource.create(obj)
-    elif verb == "patch":
-        resource.patch(key, fields or {})
-    elif verb == "bind":
-        binding = {"apiVersion": "v1", "kind": "Binding", "target": {"name": workloads.NODE}}
-        resource.create(binding | {"metadata": key._asdict()}, subresource="binding")
-    elif verb == "report":
-        resource.patch(key, {"status": dict.fromkeys(obj.get("status", ())) | (fields or {})}, subresource="status")
-    else:
-        resource.delete(key, grace_period=0 if verb == "remove" else None)
 
 
 def _without(fields: Json, *names: str) -> Json:

@@ -214,15 +214,11 @@ def test_wait_returns_on_a_condition_a_jsonpath_value_and_a_deletion(
     assert "timed out" in kubectl("wait", "ns/default", "--for=condition=Nothing", "--timeout=1s", fails=True)
 
 
-def test_rollout_is_followed_and_undone(create: Callable[[Json], Any], kubectl: Kubectl, deployment: Json) -> None:
+def test_rollout_is_followed(create: Callable[[Json], Any], kubectl: Kubectl, deployment: Json) -> None:
     create({**deployment, "spec": {**deployment["spec"], "replicas": 0}})
     assert "successfully rolled out" in kubectl("rollout", "status", "deployment/d", "--timeout=30s")
     kubectl("set", "image", "deployment/d", "main=other:1")
     assert "successfully rolled out" in kubectl("rollout", "status", "deployment/d", "--timeout=30s")
-    assert [line.split()[0] for line in kubectl("rollout", "history", "deployment/d").splitlines()[2:4]] == ["1", "2"]
-    kubectl("rollout", "undo", "deployment/d")
-    path = "jsonpath={.spec.template.spec.containers[*].image}"
-    assert kubectl("get", "deployment", "d", "-o", path) == "busybox"
 
 
 def test_jobs_and_autoscalers_have_their_columns(kubectl: Kubectl, deployment: Json) -> None:

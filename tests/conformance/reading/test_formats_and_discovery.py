@@ -93,6 +93,11 @@ def test_a_table_has_the_columns_that_kubectl_shows(api: Api, namespace: str, po
         ("/api/v1/serviceaccounts", "Name, Age"),
         ("/apis/apps/v1/deployments", "Name, Ready, Up-to-date, Available, Age, Containers*, Images*, Selector*"),
         ("/apis/apps/v1/replicasets", "Name, Desired, Current, Ready, Age, Containers*, Images*, Selector*"),
+        ("/apis/apps/v1/statefulsets", "Name, Ready, Age, Containers*, Images*"),
+        (
+            "/apis/apps/v1/daemonsets",
+            "Name, Desired, Current, Ready, Up-to-date, Available, Node Selector, Age, Containers*, Images*, Selector*",
+        ),
         ("/apis/coordination.k8s.io/v1/leases", "Name, Holder, Age"),
         (
             "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",

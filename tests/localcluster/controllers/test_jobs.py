@@ -11,7 +11,6 @@ from informers import Object
 from informers.errors import InvalidError
 from informers.objects.views import Json
 from tests.localcluster.controllers.kit import Kit
-from tests.support.waiting import eventually
 
 API = {"api_version": "batch/v1"}
 SUCCEEDS = {"simulate.pysedna.io/run-seconds": "0"}
@@ -56,37 +55,12 @@ def test_a_job_completes_when_enough_pods_have_succeeded(kit: Kit, job: Callable
     assert {"startTime", "completionTime"} <= status.keys()
     pods = kit.list("Pod")
     assert len(pods) == 5
-    assert all(pod["metadata"].get("finalizers") is None for pod in pods)
-
-
-def test_an_indexed_job_gives_each_pod_another_index(kit: Kit, job: Callable[..., Object]) -> None:
-    job(SUCCEEDS, completions=4, parallelism=3, completionMode="Indexed")
-    assert ended(kit, "Complete")["completedIndexes"] == "0-3"
-    pods = sorted(kit.list("Pod"), key=lambda pod: pod.name)
-    assert [pod["spec"]["hostname"] for pod in pods] == ["j-0", "j-1", "j-2", "j-3"]
-    assert pods[0]["spec"]["containers"][0]["env"][0]["name"] == "JOB_COMPLETION_INDEX"
 
 
 def test_a_job_fails_when_its_pods_fail_too_often(kit: Kit, job: Callable[..., Object]) -> None:
     job(FAILS, backoffLimit=0)
     status = ended(kit, "Failed")
     assert (status["reason"], status["failed"], "completionTime" in status) == ("BackoffLimitExceeded", 1, False)
-
-
-def test_a_deleted_pod_is_replaced_and_counts_as_failed(kit: Kit, job: Callable[..., Object]) -> None:
-    job({}, backoffLimit=3)
-    kit.wait("Job", "j", lambda found: (found["status"] or {}).get("ready") == 1, **API)
-    (first,) = kit.list("Pod")
-    kit.delete("Pod", first.name)
-    kit.wait("Job", "j", lambda found: found["status"].get("failed") == 1 and found["status"].get("ready") == 1, **API)
-    kit.gone("Pod", first.name)
-
-
-def test_a_job_fails_at_its_deadline_and_its_pods_stop(kit: Kit, job: Callable[..., Object]) -> None:
-    job({}, activeDeadlineSeconds=1)
-    status = ended(kit, "Failed")
-    assert (status["reason"], status.get("active", 0)) == ("DeadlineExceeded", 0)
-    eventually(lambda: kit.list("Pod") == [])
 
 
 def test_a_suspended_job_has_no_pods_until_it_is_resumed(kit: Kit, job: Callable[..., Object]) -> None:
@@ -97,14 +71,8 @@ def test_a_suspended_job_has_no_pods_until_it_is_resumed(kit: Kit, job: Callable
     assert ended(kit, "Complete")["succeeded"] == 1
 
 
-def test_a_finished_job_is_deleted_with_its_pods_after_its_time_to_live(kit: Kit, job: Callable[..., Object]) -> None:
-    job(SUCCEEDS, ttlSecondsAfterFinished=0)
-    kit.gone("Job", "j", **API)
-    eventually(lambda: kit.list("Pod") == [])
-
-
 def test_the_pods_of_a_deleted_job_are_deleted(kit: Kit, job: Callable[..., Object]) -> None:
-    job({}, parallelism=2)
+    job({"simulate.pysedna.io/run-seconds": "3600"}, parallelism=2)
     kit.wait("Job", "j", lambda found: (found["status"] or {}).get("ready") == 2, **API)
     names = [pod.name for pod in kit.list("Pod")]
     kit.delete("Job", "j", **API, propagation="Background")

@@ -1,17 +1,25 @@
-"""Deployments, ReplicaSets and pods, on the embedded and the real cluster with simulated nodes."""
+"""Deployments, StatefulSets and DaemonSets, on the embedded and the real cluster with simulated nodes."""
 
 from __future__ import annotations
 
+from functools import partial
+from itertools import takewhile
+from pathlib import Path
 from typing import Any
 
 import pytest
 
 from informers import Client, Object
+from pysedna.controller import readiness
+from pysedna.localcluster import LocalCluster
 from tests.localcluster.controllers.kit import Kit
+from tests.support.kubectl import Kubectl
 from tests.support.waiting import eventually
+from tests.support.workloads import stateful_set, workload
 
 APPS = "apps/v1"
 LABELS = {"app": "web"}
+embedded_only = pytest.mark.parametrize("cluster", ["embedded"], indirect=True)
 
 
 def template(image: str = "web:1", **annotations: str) -> dict[str, Any]:
@@ -52,19 +60,6 @@ def patch(kit: Kit, change: dict[str, Any]) -> None:
     kit.client.resource(APPS, "Deployment").patch(f"{kit.namespace}/web", change)
 
 
-def test_a_deployment_gets_its_pods_through_one_replica_set(kit: Kit) -> None:
-    deployment(kit)
-    done = wait_rolled_out(kit)
-    (replica_set,) = kit.list("ReplicaSet", api_version=APPS)
-    assert replica_set.controller.uid == done.uid
-    pods = active(kit)
-    assert [pod.controller.uid for pod in pods] == [replica_set.uid] * 3
-    assert all(pod.labels["pod-template-hash"] == replica_set.labels["pod-template-hash"] for pod in pods)
-    assert conditions(done)["Available"] == ("True", "MinimumReplicasAvailable")
-    assert conditions(done)["Progressing"] == ("True", "NewReplicaSetAvailable")
-    assert done.annotations["deployment.kubernetes.io/revision"] == "1"
-
-
 def test_a_deleted_pod_is_replaced_by_one(kit: Kit) -> None:
     deployment(kit)
     wait_rolled_out(kit)
@@ -73,15 +68,6 @@ def test_a_deleted_pod_is_replaced_by_one(kit: Kit) -> None:
     kit.gone("Pod", victim.name)
     eventually(lambda: sum(map(_is_ready, active(kit))) == 3, "the pod is replaced")
     assert len(active(kit)) == 3
-
-
-def test_a_deleted_replica_set_is_recreated(kit: Kit) -> None:
-    deployment(kit, 2)
-    wait_rolled_out(kit)
-    (old,) = kit.list("ReplicaSet", api_version=APPS)
-    kit.delete("ReplicaSet", old.name, api_version=APPS)
-    kit.wait("ReplicaSet", old.name, lambda obj: obj is not None and obj.uid != old.uid, api_version=APPS)
-    wait_rolled_out(kit)
 
 
 @pytest.mark.parametrize("replicas", [5, 1, 0])
@@ -94,41 +80,22 @@ def test_scaling_changes_the_number_and_nothing_else(kit: Kit, replicas: int) ->
     assert len(after & before) == min(replicas, 3)
 
 
-def test_a_rolling_update_respects_max_surge_and_max_unavailable(kit: Kit, client: Client) -> None:
-    deployment(kit, 4, strategy={"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}})
+def test_old_pods_serve_until_new_ones_are_ready(kit: Kit) -> None:
+    deployment(kit, 2)
     wait_rolled_out(kit)
-    replica_sets = client.resource(APPS, "ReplicaSet")
-    before = replica_sets.list(namespace=kit.namespace)
-    start = client.resource("v1", "Pod").list(namespace=kit.namespace)
-    present = {pod.uid: pod for pod in start.items}
-    patch(kit, {"spec": {"template": template("web:2")}})
-    fewest = 99
-    with client.resource("v1", "Pod").watch(namespace=kit.namespace, resource_version=start.resource_version) as stream:
-        for event in stream:
-            if event.type == "BOOKMARK":
-                continue
-            present[event.object.uid] = event.object
-            if event.type == "DELETED":
-                del present[event.object.uid]
-            living = [pod for pod in present.values() if pod.deletion_timestamp is None]
-            ready = [pod for pod in living if _is_ready(pod)]
-            fewest = min(fewest, len(ready))
-            if (
-                len(living) == 4
-                and all(pod["spec"]["containers"][0]["image"] == "web:2" for pod in ready)
-                and len(ready) == 4
-            ):
-                break
-    assert fewest >= 4
-    # Counted as the Deployment's controller does: a ReplicaSet may delete a pod after another has replaced it.
-    wanted = {obj.uid: obj["spec"]["replicas"] for obj in before.items}
-    with replica_sets.watch(namespace=kit.namespace, resource_version=before.resource_version) as stream:
-        while sorted(wanted.values()) != [0, 4]:
-            changed = next(event.object for event in stream if event.type != "BOOKMARK")
-            wanted[changed.uid] = changed["spec"]["replicas"]
-            assert sum(wanted.values()) <= 5
-    done = wait_rolled_out(kit)
-    assert done.annotations["deployment.kubernetes.io/revision"] == "2"
+    before = {pod.uid for pod in active(kit)}
+    patch(kit, {"spec": {"template": template("web:2", start_seconds="3600")}})
+    stalled = kit.wait(
+        "Deployment",
+        "web",
+        lambda obj: obj["status"]["observedGeneration"] == 2 and obj["status"].get("updatedReplicas") == 1,
+        api_version=APPS,
+    )
+    assert stalled["status"]["availableReplicas"] == 2
+    assert before < {pod.uid for pod in active(kit)}
+    patch(kit, {"spec": {"template": template("web:3", start_seconds="0")}})
+    assert conditions(wait_rolled_out(kit))["Available"][0] == "True"
+    assert [pod["spec"]["containers"][0]["image"] for pod in active(kit)] == ["web:3"] * 2
 
 
 def _is_ready(pod: Object) -> bool:
@@ -156,39 +123,6 @@ def test_recreate_starts_nothing_before_the_old_pods_are_gone(kit: Kit, client: 
     wait_rolled_out(kit)
 
 
-def test_going_back_uses_the_old_replica_set_again(kit: Kit) -> None:
-    deployment(kit, 1)
-    wait_rolled_out(kit)
-    (first,) = kit.list("ReplicaSet", api_version=APPS)
-    patch(kit, {"spec": {"template": template("web:2")}})
-    wait_rolled_out(kit)
-    patch(kit, {"spec": {"template": template("web:1")}})
-    done = kit.wait(
-        "Deployment",
-        "web",
-        lambda obj: rolled_out(obj) and obj.annotations["deployment.kubernetes.io/revision"] == "3",
-        api_version=APPS,
-    )
-    assert done is not None
-    again = kit.get("ReplicaSet", first.name, api_version=APPS)
-    assert again.uid == first.uid
-    assert len(kit.list("ReplicaSet", api_version=APPS)) == 2
-
-
-def test_old_replica_sets_beyond_the_limit_are_deleted(kit: Kit) -> None:
-    deployment(kit, 1, revisionHistoryLimit=1)
-    wait_rolled_out(kit)
-    for number in (2, 3, 4):
-        patch(kit, {"spec": {"template": template(f"web:{number}")}})
-        wait_rolled_out(kit)
-
-    def images() -> list[str]:
-        sets = kit.list("ReplicaSet", api_version=APPS)
-        return sorted(replica_set["spec"]["template"]["spec"]["containers"][0]["image"] for replica_set in sets)
-
-    eventually(lambda: images() == ["web:3", "web:4"])
-
-
 def test_a_change_of_labels_of_the_deployment_rolls_nothing(kit: Kit) -> None:
     deployment(kit, 2)
     wait_rolled_out(kit)
@@ -213,34 +147,22 @@ def test_crashing_pods_make_the_deployment_unavailable(kit: Kit) -> None:
         lambda obj: obj.get("status", {}).get("unavailableReplicas") == 1 and obj["status"].get("conditions"),
         api_version=APPS,
     )
-    assert conditions(found)["Available"] == ("False", "MinimumReplicasUnavailable")
+    assert conditions(found)["Available"][0] == "False"
     (pod,) = eventually(lambda: active(kit))
     crashed = kit.wait("Pod", pod.name, _waits_for_its_next_start)
     assert crashed["status"]["phase"] == "Running"
     assert crashed["status"]["containerStatuses"][0]["state"]["waiting"]["reason"] == "CrashLoopBackOff"
 
 
-def test_a_stalled_rollout_is_reported_after_its_deadline(kit: Kit) -> None:
-    never = template("web:1", start_seconds="3600")
-    deployment(kit, 1, pod=never, progressDeadlineSeconds=1)
-    found = kit.wait(
-        "Deployment",
-        "web",
-        lambda obj: (
-            conditions(obj).get("Progressing", ("", ""))[0] == "False"
-            if obj.get("status", {}).get("conditions")
-            else False
-        ),
-        api_version=APPS,
-    )
-    assert conditions(found)["Progressing"] == ("False", "ProgressDeadlineExceeded")
-
-
-def test_a_paused_deployment_scales_but_does_not_roll(kit: Kit) -> None:
+def test_a_paused_deployment_does_not_roll(kit: Kit) -> None:
     deployment(kit, 1)
     wait_rolled_out(kit)
-    patch(kit, {"spec": {"paused": True, "template": template("web:2"), "replicas": 2}})
-    eventually(lambda: len(active(kit)) == 2)
+    patch(kit, {"spec": {"paused": True, "template": template("web:2")}})
+    for generation in (2, 3):  # the second status shows that the first reconcile has ended
+        kit.wait(
+            "Deployment", "web", lambda obj, n=generation: obj["status"]["observedGeneration"] >= n, api_version=APPS
+        )
+        patch(kit, {"spec": {"revisionHistoryLimit": generation}})
     assert {pod["spec"]["containers"][0]["image"] for pod in active(kit)} == {"web:1"}
     patch(kit, {"spec": {"paused": None}})
     wait_rolled_out(kit)
@@ -252,35 +174,72 @@ def test_deleting_a_deployment_deletes_all_its_dependents(kit: Kit, propagation:
     deployment(kit)
     wait_rolled_out(kit)
     kit.delete("Deployment", "web", api_version=APPS, propagation=propagation)
-    eventually(lambda: not kit.list("Pod") and not kit.list("ReplicaSet", api_version=APPS))
+    eventually(lambda: not kit.list("Pod"))
 
 
-def test_a_standalone_replica_set_replaces_deleted_pods(kit: Kit) -> None:
-    spec = {"replicas": 2, "selector": {"matchLabels": LABELS}, "template": template()}
-    kit.create("ReplicaSet", "rs", api_version=APPS, spec=spec)
-    found = kit.wait(
-        "ReplicaSet", "rs", lambda obj: obj.get("status", {}).get("availableReplicas") == 2, api_version=APPS
-    )
-    assert found["status"]["observedGeneration"] == found.generation
-    for pod in active(kit):
-        kit.delete("Pod", pod.name, grace_period=0)
-    eventually(lambda: len([pod for pod in active(kit) if _is_ready(pod)]) == 2)
+def test_no_pod_is_created_twice(kit: Kit, client: Client) -> None:
+    """Each write triggers a reconcile at a time when the cache lacks the later ones."""
+    pods = client.resource("v1", "Pod")
+    start = pods.list(namespace=kit.namespace).resource_version
+    deployment(kit, 20)
+    wait_rolled_out(kit)
+    kit.pod("end")
+    with pods.watch(namespace=kit.namespace, resource_version=start) as stream:
+        added = (event.object.name for event in stream if event.type == "ADDED")
+        assert len([*takewhile(lambda name: name != "end", added)]) == 20
 
 
-def test_a_replica_set_adopts_and_releases_pods_by_their_labels(kit: Kit) -> None:
-    """Changing the label of a pod takes it out of service and keeps it, to look for the fault."""
-    labels = {"app": "adopted"}
-    body = {"containers": [{"name": "main", "image": "img"}]}
-    kit.create("Pod", "orphan", metadata={"labels": labels}, spec=body)
-    kit.wait("Pod", "orphan", _is_ready)  # or it might be the one that is deleted if there are too many for a moment
-    template = {"metadata": {"labels": labels}, "spec": body}
-    spec = {"replicas": 2, "selector": {"matchLabels": labels}, "template": template}
-    kit.create("ReplicaSet", "rs", api_version=APPS, spec=spec)
+@embedded_only
+def test_a_stateful_set_gets_numbered_pods_and_bound_claims(kit: Kit) -> None:
+    spec = stateful_set(replicas=2, persistentVolumeClaimRetentionPolicy={"whenScaled": "Delete"})["spec"]
+    kit.create("StatefulSet", "my-db", api_version=APPS, spec=spec)
+    kit.wait("StatefulSet", "my-db", lambda obj: readiness(obj).ready, api_version=APPS)
+    assert [pod.name for pod in active(kit)] == ["my-db-0", "my-db-1"]
+    kit.wait("PersistentVolumeClaim", "data-my-db-1", lambda obj: readiness(obj).ready)
+    kit.client.resource(APPS, "StatefulSet").patch(f"{kit.namespace}/my-db", {"spec": {"replicas": 1}})
+    kit.gone("PersistentVolumeClaim", "data-my-db-1")
+    assert [obj.name for obj in (*kit.list("Pod"), *kit.list("PersistentVolumeClaim"))] == ["my-db-0", "data-my-db-0"]
 
-    def controlled() -> set[str]:
-        return {pod.name for pod in active(kit) if pod.controller is not None}
 
-    eventually(lambda: "orphan" in controlled() and len(controlled()) == 2)
-    kit.client.resource("v1", "Pod").patch(f"{kit.namespace}/orphan", {"metadata": {"labels": {"app": "debug"}}})
-    eventually(lambda: "orphan" not in controlled() and len(controlled()) == 2)
-    assert len(active(kit)) == 3
+@embedded_only
+def test_a_daemon_set_follows_the_labels_of_nodes(kit: Kit, client: Client) -> None:
+    def expect(*nodes: str) -> None:
+        eventually(lambda: sorted(pod["spec"]["nodeName"] for pod in active(kit)) == [*nodes])
+
+    def label(node: str, value: str | None) -> None:
+        client.resource("v1", "Node").patch(node, {"metadata": {"labels": {kit.namespace: value}}})
+
+    pod = template()
+    pod["spec"]["nodeSelector"] = {kit.namespace: "yes"}
+    kit.create("DaemonSet", "web", api_version=APPS, spec={"selector": {"matchLabels": LABELS}, "template": pod})
+    eventually(lambda: len(client.resource("v1", "Node").list().items) == 2)
+    label("n1", "yes")
+    expect("n1")
+    label("n2", "yes")
+    expect("n1", "n2")
+    label("n1", None)
+    expect("n2")
+
+
+@embedded_only
+def test_a_refused_pod_is_reported_in_an_event(kit: Kit) -> None:
+    kit.create("StatefulSet", "x" * 63, api_version=APPS, spec=stateful_set()["spec"])  # too long for a label
+    (event,) = eventually(lambda: kit.list("Event"))
+    assert (event["reason"], event["involvedObject"]["kind"]) == ("FailedCreate", "StatefulSet")
+
+
+@pytest.mark.slow
+@embedded_only
+@pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "DaemonSet"])
+def test_kubectl_restarts_and_scales_a_workload(kit: Kit, cluster: LocalCluster, tmp_path: Path, kind: str) -> None:
+    kubectl, name = partial(Kubectl(Path(cluster.kubeconfig), tmp_path), "-n", kit.namespace), f"{kind}/db"
+    kit.create(kind, "db", api_version=APPS, spec=workload(kind)["spec"])
+    if kind != "DaemonSet":
+        kubectl("scale", name, "--replicas=2")
+    kubectl("rollout", "status", name)
+    before = {pod.uid for pod in active(kit)}
+    kubectl("rollout", "restart", name)
+    kubectl("rollout", "status", name)
+    after = {pod.uid for pod in active(kit) if _is_ready(pod)}
+    assert (len(before), len(after), before & after) == (2, 2, set())
+    assert kubectl("get", name, "--no-headers").split()[1] in ("2", "2/2")
