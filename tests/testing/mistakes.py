@@ -67,6 +67,10 @@ class App:
         metadata = {**name, "namespace": "default", "ownerReferences": [owner_reference(self.obj)]}
         self.resource(kind).create({"metadata": metadata})
 
+    def ensure(self, name: str) -> None:
+        """Create a child, or adopt it: after a restore it exists without its owner reference."""
+        self.update(name, lambda child: None)
+
     def put(self, name: str, **data: object) -> None:
         texts = {key: str(value) for key, value in data.items()}
         self.update(name, lambda child: child.update(data=texts))
@@ -141,23 +145,26 @@ class StatusBeforeWork(Operator):
 class GeneratedName(Operator):
     def sync(self, app: App) -> None:
         if not app.children():
-            app.create(CONFIG_MAP, **{"generateName" if self.buggy else "name": "workload"})
+            if self.buggy:
+                app.create(CONFIG_MAP, generateName="workload")
+            else:
+                app.ensure("workload")
 
 
 class OneGuardForTwoWrites(Operator):
     def sync(self, app: App) -> None:
         present = app.children()
         if "first" not in present:
-            app.create(CONFIG_MAP, name="first")
+            app.ensure("first")
         if ("first" if self.buggy else "second") not in present:
-            app.create(CONFIG_MAP, name="second")
+            app.ensure("second")
 
 
 class Replicas(Operator):
     def sync(self, app: App) -> None:
         wanted, present = {f"replica-{index}" for index in range(app.size)}, set(app.children())
         for name in sorted(wanted - present):
-            app.create(CONFIG_MAP, name=name)
+            app.ensure(name)
             self.memory[name] = True
         for name in sorted(present - wanted):
             if not (self.buggy and self.overlooks(app, name)):
@@ -294,7 +301,7 @@ class PhaseRecordedLate(Operator):
             pod, volume = f"pod-{index}", f"volume-{index}"
             if index < app.size:
                 for name in sorted({pod, volume} - children.keys()):
-                    app.create(CONFIG_MAP, name=name)
+                    app.ensure(name)
             elif pod in children:
                 app.delete(pod)
                 if self.buggy:
