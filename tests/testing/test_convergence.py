@@ -17,7 +17,7 @@ import pytest
 from informers import Client, ConflictError, ObjectKey, ServiceUnavailableError
 from informers.objects.views import Json
 from pysedna.controller import Context, Manager, Owns, Result, TemporaryError, TerminalError, Watch, owner_reference
-from pysedna.testing import FakeClient, assert_converges
+from pysedna.testing import ConvergenceWarning, FakeClient, assert_converges
 from pysedna.testing.convergence.scenario import FAULTS
 from pysedna.testing.convergence.states import snapshot
 
@@ -233,10 +233,19 @@ def test_endless_retries_converge_only_with_a_temporary_error() -> None:
 
 
 def test_nothing_may_be_left_after_deletion() -> None:
-    assert "left after deletion:\n+ ConfigMap/default/shared" in report(operator(patches_blindly))
-    assert_converges(operator(patches_blindly), [create, delete], ignore=["ConfigMap"])
+    def leaks(app: Json, context: Context) -> None:
+        context.client.resource(CONFIG).apply(config("a-settings"), field_manager="test")
+
+    assert "left after deletion:\n+ ConfigMap/default/a-settings" in (text := report(operator(leaks)))
+    assert text.endswith('pass ignore=["ConfigMap"].')
+    assert_converges(operator(leaks), [create, delete], ignore=["ConfigMap"])
     stuck = operator(correct, finalize=lambda app, context: Result(requeue_after=5))
     assert "+ App/default/a with the finalizers" in report(stuck)
+
+
+def test_what_is_left_and_names_no_owner_may_be_shared() -> None:
+    with pytest.warns(ConvergenceWarning, match=r'ConfigMap/default/shared. .* pass ignore=\["ConfigMap"\]'):
+        assert_converges(operator(patches_blindly), [create, delete], skip=only("down"))
 
 
 def test_an_outside_system_is_checked_like_the_cluster() -> None:

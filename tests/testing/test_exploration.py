@@ -96,7 +96,7 @@ def test_an_edit_must_lead_to_the_same_state_as_a_creation() -> None:
     text = report(operator(keeps_zone, CONFIG_MAP), "edit")
     assert 'Step 2 (set spec.zone to "alpha")' in text
     assert '-   data.zone: ""\n+   data.zone: "alpha"' in text
-    assert 'pass skip=["edit:spec.zone"]' in text
+    assert 'pass ignore=["ConfigMap.data.zone"], or else skip=["edit:spec.zone"]' in text
     check(operator(keeps_zone, CONFIG_MAP), "edit", skip=("edit:spec.zone",))
 
 

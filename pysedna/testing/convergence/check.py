@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import json
 import math
 import warnings
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
@@ -51,7 +52,8 @@ def assert_converges(
 
     Creates, edits and deletes an example object without faults, and then once for each fault at each point. After each
     step the controllers must come to rest in the same state, and destroy nothing on the way. Prints and returns what
-    was covered, and warns (`ConvergenceWarning`) of children that never appeared or never became ready.
+    was covered, and warns (`ConvergenceWarning`) of children that never appeared or never became ready, and of what may
+    be legitimate history.
     Needs the extra ``localcluster``. While it runs, `time.time` and `datetime.now` are simulated in the whole process.
 
     >>> def setup(manager):
@@ -133,6 +135,7 @@ def assert_converges(
         shared.accesses.assert_permitted(manager)
     for text in (
         *search.warnings.values(),
+        *_of_history(search),
         *(() if search.skips("unreached") else _unreached(search, manager, shared)),
     ):
         warnings.warn(text, ConvergenceWarning, stacklevel=2)
@@ -197,6 +200,17 @@ def _replay(search: Search, references: Iterator[Reference], faults: Sequence[Fa
                 raise ValueError(f"replay: the run never gets to {', '.join(unused)}")
     if not search.has_replayed:
         raise ValueError(f"replay: expected a run from a report, such as 'life crash:1:2', not {text!r}")
+
+
+def _of_history(search: Search) -> Iterator[str]:
+    from pysedna.testing.convergence.history import pattern
+
+    if fields := ", ".join(sorted(map(".".join, search.records))):
+        advice = f"If they are records of the past, pass ignore={json.dumps(sorted({*map(pattern, search.records)}))}."
+        yield f"these fields depend on earlier specs or deleted objects, so they were not compared: {fields}. {advice}"
+    if shared := sorted({name for each in search.references for step in each.run.step_records for name in step.shared}):
+        advice = f"If they are shared, pass ignore={json.dumps(sorted({name.partition('/')[0] for name in shared}))}."
+        yield f"these objects have no owner, and are left after the last deletion: {', '.join(shared)}. {advice}"
 
 
 def _unreached(search: Search, manager: Manager, scenario: Scenario) -> Iterator[str]:

@@ -16,7 +16,7 @@ from informers.errors import describe_exception
 from informers.objects.views import Json
 from pysedna.apiserver.workloads import BROKEN
 from pysedna.controller import TemporaryError, TerminalError
-from pysedna.testing.convergence import edits, states
+from pysedna.testing.convergence import edits, history, states
 from pysedna.testing.convergence.judge import Problem, difference, report, stale_pod
 from pysedna.testing.convergence.scenario import Run, Scenario, Step
 from pysedna.testing.convergence.search import Reference, Search
@@ -84,6 +84,8 @@ class Explorer:
         reference = search.accept(run)
         if case.scenario.name == "life":
             search.calibrate(reference)  # at once, to see whether runs are repeatable at all
+            start, _, deleted = run.step_records[:3]  # the example may leave records in other objects
+            history.without_records(start, deleted, search.records, earlier=start)
         for step, obj in enumerate(case.equivalents, start=1):
             step_record = run.step_records[step]
             if obj is None or step_record.errors or (created := self._create_directly(obj)) is None:
@@ -99,7 +101,12 @@ class Explorer:
                 optional |= {name for name in run.step_records[1].kept if name.startswith(("Job/", "Pod/"))}
             if difference(created.run.step_records[1], step_record, optional):
                 search.calibrate(created)
-                if lines := difference(created.run.step_records[1], step_record, optional):
+                expected, earlier = (
+                    created.run.step_records[1],
+                    run.step_records[1 if case.scenario.name == "life" else step - 1],
+                )
+                state = history.without_records(expected, step_record, search.records, earlier)
+                if lines := difference(expected, replace(step_record, state=state), optional):
                     text = "the state depends on the history (- if this spec is created at once, + in this run):"
                     raise report(run, Problem(step, "\n".join([text, *lines])))
             if stale := stale_pod(step_record, run.step_records[1]):

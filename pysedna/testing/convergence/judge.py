@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import json
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
 from itertools import groupby, pairwise
 from typing import NamedTuple
 
-from pysedna.testing.convergence import states
+from pysedna.testing.convergence import history, states
 from pysedna.testing.convergence.scenario import Run, StepRecord
 
 _CONTEXT = 8  # lines of a log around a fault, and at both ends of a step
@@ -22,8 +24,14 @@ class Problem(NamedTuple):
     text: str
 
 
-def problem_of(run: Run, reference: Run, random: Collection[states.Place] = ()) -> Problem | None:
-    """Return the first way in which `run` is worse than `reference`. `random` has the places of generated values."""
+def problem_of(
+    run: Run, reference: Run, random: Collection[states.Place] = (), records: Collection[history.Path] = ()
+) -> Problem | None:
+    """Return the first way in which `run` is worse than `reference`.
+
+    :param random: the places of generated values
+    :param records: the fields that record the past
+    """
     names = {fault.name for fault in run.faults}
     has_other_history = any(fault.extended or fault.name == "recreate" for fault in run.faults)
     for step, (step_record, expected) in enumerate(zip(run.step_records, reference.step_records, strict=False)):
@@ -34,12 +42,13 @@ def problem_of(run: Run, reference: Run, random: Collection[states.Place] = ()) 
         if step_record.is_orphaned:  # the run has checked the children, so what remains is that the owner goes away
             stuck = _terminating(step_record) - _terminating(expected)
             return Problem(step, f"the deletion of {min(stuck)} does not end") if stuck else None
+        state = history.without_records(expected, step_record, {*records})
         if step_record.is_restored:
             lines = _lost_in_restore(expected, step_record)
         elif has_other_history:
-            lines = difference(expected, step_record, expected.kept | step_record.kept)
+            lines = difference(expected, replace(step_record, state=state), expected.kept | step_record.kept)
         else:
-            lines = states.difference(expected.state, step_record.state)
+            lines = states.difference(expected.state, state)
         if lines:
             return Problem(step, "\n".join(["the state differs (- without faults, + in this run):", *lines]))
         if run.faults and names.isdisjoint(_DISTURBANCES) and (damage := _damage(run, reference, step, random)):
@@ -111,7 +120,7 @@ def _overwritten(step_records: Sequence[StepRecord], places: Collection[states.P
 
 
 def report(run: Run, problem: Problem, advice: str = "") -> AssertionError:
-    """Return the failure, which lists the steps of `run`. By default, `advice` names what to skip."""
+    """Return the failure, which lists the steps of `run`. By default, `advice` names what to ignore or skip."""
     causes = " and ".join(f"{fault.describe()} (step {fault.step})" for fault in run.faults)
     lines = [f"no convergence if {causes}" if causes else "no convergence, even without faults", ""]
     first = min((fault.step for fault in run.faults), default=problem.step)
@@ -121,24 +130,25 @@ def report(run: Run, problem: Problem, advice: str = "") -> AssertionError:
             lines += [step_record.title, *(f"  {line}" for line in _abridge(log))]
     replay = " ".join(filter(None, [run.scenario.name, *map(str, run.faults)]))
     lines += ["", f"Now {problem.text}", "", f'To debug this run, pass replay="{replay}" and set a breakpoint.']
-    if advice := advice or _advice(run):
+    if advice := advice or _advice(run, problem):
         lines.append(advice)
     failure = AssertionError("\n".join(lines))
     failure.__cause__ = run.violation and run.violation.__cause__
     return failure
 
 
-def _advice(run: Run) -> str:
+def _advice(run: Run, problem: Problem) -> str:
+    ignore = states.patterns(problem.text.splitlines())
+    options = [f"ignore={json.dumps(ignore)}"] if ignore else []
     if run.faults:
         name, _, target, extended = run.faults[0]
         pattern = (
             f"{name}:*:{target}" if name in _DISTURBANCES else f"{name}:*+" if extended and name != "overlap" else name
         )
+        options.append(f'skip=["{pattern}"]')
     elif run.scenario.name.startswith("edit:"):
-        pattern = run.scenario.name.rpartition(":")[0]
-    else:
-        return ""
-    return f'If the result is harmless, pass skip=["{pattern}"], or name the kind or field in ignore.'
+        options.append(f'skip=["{run.scenario.name.rpartition(":")[0]}"]')
+    return f"If the result is harmless, pass {', or else '.join(options)}." if options else ""
 
 
 def _abridge(lines: Sequence[str]) -> Iterator[str]:

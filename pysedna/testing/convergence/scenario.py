@@ -116,6 +116,8 @@ class StepRecord:
     errors: list[Exception] = field(default_factory=list)
     kept: set[str] = field(default_factory=set)
     """What is meant to stay when it is no longer needed."""
+    shared: set[str] = field(default_factory=set)
+    """What a controller has left after the last deletion, but does not seem to have made for one owner."""
     written_once: set[str] = field(default_factory=set)
     ready: set[str] = field(default_factory=set)
     unready: dict[str, str] = field(default_factory=dict)

@@ -10,7 +10,7 @@ from contextlib import contextmanager, nullcontext
 from fnmatch import fnmatchcase
 from typing import Any
 
-from pysedna.testing.convergence import states
+from pysedna.testing.convergence import history, states
 from pysedna.testing.convergence.coverage import Coverage
 from pysedna.testing.convergence.judge import problem_of, report
 from pysedna.testing.convergence.scenario import FAULTS, Fault, Run, Scenario
@@ -45,6 +45,8 @@ class Search:
         self.budget, self.spent = budget, 0
         self.warnings: dict[str, str] = {}
         """By subject."""
+        self.records: set[history.Path] = set()
+        """The fields that seem to record the past, and are not compared."""
         self.references: list[Reference] = []
         self._skip = skip
 
@@ -104,7 +106,7 @@ class Search:
         """Return the failure of a run with faults, if it has one."""
         self.calibrate(reference)
         self.coverage.faults.update(fault.name for fault in run.faults[:1])
-        problem = problem_of(run, reference.run, reference.random)
+        problem = problem_of(run, reference.run, reference.random, self.records)
         return problem and report(run, problem)
 
     def inject_faults(self, references: Sequence[Reference], *, repeats: bool) -> None:

@@ -577,7 +577,10 @@ class _Simulation:
                 if finalizers and finalizers != held and self._step == len(self._scenario.steps):
                     left.append(f"+ {states.title(record.obj)} with the finalizers {', '.join(finalizers)}")
             elif record.creator and record.creator.kind in gone and not record.owned and not survey.outlives(record):
-                left.append(f"+ {states.title(record.obj)}")
+                if survey.names_an_owner(record, self._run.step_records):
+                    left.append(f"+ {states.title(record.obj)}")
+                else:
+                    self._run.step_records[-1].shared.add(states.title(record.obj))
         if gone and not remaining:
             left += states.difference(self._run.external, state[:1])
         if left:

@@ -26,6 +26,7 @@ Place = tuple[str, tuple[str | int, ...]]
 """The title of an object, and a path in it."""
 
 EXTERNAL = "external"
+DELETED_UID = "<uid of a deleted object>"
 _TIME = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?")
 _UID = re.compile(r"00000000-0000-4000-8000-[0-9a-f]{12}")
 _METADATA = ("name", "namespace", "labels", "annotations", "ownerReferences", "finalizers", "deletionTimestamp")
@@ -58,7 +59,7 @@ def snapshot(objects: Sequence[Json], external: object, ignore: Sequence[str]) -
         if isinstance(value, str):
             for name, pattern in generated.items():
                 value = value.replace(name, pattern)
-            value = _UID.sub(lambda uid: f"<uid of {titles.get(uid[0], 'a deleted object')}>", value)
+            value = _UID.sub(lambda uid: f"<uid of {titles[uid[0]]}>" if uid[0] in titles else DELETED_UID, value)
             return _TIME.sub("<time>", value)
         if isinstance(value, Mapping):
             fields: Json = {}
@@ -185,6 +186,18 @@ def difference(expected: State, actual: State) -> list[str]:
         else:
             lines.append(f"- {name}")
     return lines + [f"+ {name}" for name, _ in extra]
+
+
+def patterns(lines: Sequence[str]) -> list[str]:
+    """Return the entries of `ignore` that hide the lines of a diff. Other lines are passed over."""
+    kind, found = "", []
+    for line in lines:
+        if match := re.match(r"([-+ ]) (\w+)(/|$)", line):
+            kind = match[2]
+            found += [kind] if match[1] != " " else []
+        elif (match := re.match(r"[-+]   (.+?): ", line)) and match[1] != "value":
+            found.append(kind + "." + re.sub(r"\[\d+\]", "", match[1]))
+    return [*dict.fromkeys(found)]
 
 
 def changes(expected: Any, actual: Any, path: str = "") -> Iterator[str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 
 from informers import Object
@@ -29,7 +30,7 @@ def complete(step_record: StepRecord, world: World, ignore: Sequence[str]) -> No
         else:
             is_loose = not (record.creator or record.manifest or record.owned)  # made by another controller
             is_kept = is_loose or workloads.has_finished(obj) or _retention(record) is not Retention.PRUNE
-        if is_kept:
+        if is_kept or title in step_record.shared:
             step_record.kept.add(title)
         owners = [world.records.get(each["uid"]) for each in record.metadata.get("ownerReferences") or ()]
         if not all(map(is_updated, filter(None, [record] if record.creator else owners))):
@@ -53,6 +54,15 @@ def is_updated(child: Record) -> bool:
 def outlives(child: Record) -> bool:
     """Whether the child is meant to outlive its owner."""
     return _retention(child) is Retention.KEEP
+
+
+def names_an_owner(child: Record, step_records: Sequence[StepRecord]) -> bool:
+    """Whether the name, a label or an annotation has the name or uid of an object that its creator has reconciled."""
+    versions = [obj for step_record in step_records for obj in step_record.versions]
+    owners = [obj for obj in versions if child.creator and (obj["apiVersion"], obj["kind"]) == child.creator.kind]
+    words = {obj["metadata"][key] for obj in owners for key in ("name", "uid")}
+    values = [value for key in ("labels", "annotations") for value in child.metadata.get(key, {}).values()]
+    return any(re.search(rf"\b{re.escape(word)}\b", text) for word in words for text in (child.key.name, *values))
 
 
 def _retention(child: Record) -> Retention:

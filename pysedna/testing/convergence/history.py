@@ -1,0 +1,87 @@
+"""Tells a record of the past, such as `status.lastUpgrade`, from a value that is out of date. No I/O.
+
+Controllers keep records in the status of custom objects, in labels and in annotations. A value there is out of date if
+an edit should have changed it and has not. Any other difference may be a record, which only its author can know.
+"""
+
+from __future__ import annotations
+
+from functools import reduce
+from typing import Any
+
+from pysedna.apiserver.builtin.kinds import BUILT_IN
+from pysedna.testing.convergence import states
+from pysedna.testing.convergence.scenario import StepRecord
+
+Path = tuple[str, ...]
+"""A kind and the keys that lead to a field. The key of a condition is its type."""
+
+_CONDITIONS = ("status", "conditions")
+_SECTIONS = (("status",), _CONDITIONS, ("metadata", "labels"), ("metadata", "annotations"))
+_OF_THE_PRESENT = (("status", "phase"), ("status", "state"), ("status", "observedGeneration"))
+
+
+def without_records(
+    expected: StepRecord, actual: StepRecord, records: set[Path], earlier: StepRecord | None = None
+) -> states.State:
+    """Return the state of `actual`, with the values of `expected` in the fields that record the past.
+
+    :param records: the fields that are known to do so
+    :param earlier: the state before an edit. If it is given, further fields are found and added to `records`
+    """
+    wanted, before = dict(expected.state or ()), dict((earlier and earlier.state) or ())
+
+    def is_record(name: str, keys: Path, usual: Any, value: Any) -> bool:
+        path = (wanted[name]["kind"], *keys)
+        if states.DELETED_UID in str(value) and (name in actual.kept or path[0] == "PersistentVolumeClaim"):
+            return True  # it has outlived the owner that it names
+        if any(path[: len(known)] == known for known in records):
+            return True
+        if not _may_be_record(wanted[name], keys, usual):
+            return False
+        if keys[-1].lower().endswith("generation") and keys[-1] != "observedGeneration" and None not in (usual, value):
+            return True
+        if is_new := earlier is not None and value != reduce(_field, keys, before.get(name)):
+            records.add(path)
+        return is_new
+
+    def align(name: str, usual: Any, value: Any, keys: Path = ()) -> Any:
+        if value is not None and usual == value:
+            return value
+        first, second = (_as_dict(usual), _as_dict(value)) if keys in _SECTIONS else (usual, value)
+        if not isinstance(first, dict) or not isinstance(second, dict):
+            return usual if is_record(name, keys, usual, value) else value
+        pairs = [(key, align(name, first.get(key), second.get(key), (*keys, key))) for key in sorted(first | second)]
+        fields = {key: item for key, item in pairs if item is not None}
+        return ([*fields.values()] if keys == _CONDITIONS else fields) or None
+
+    return [
+        (name, align(name, wanted[name], content))
+        if name in wanted and name != states.EXTERNAL and not name.endswith("*") and wanted[name] != content
+        else (name, content)
+        for name, content in actual.state or ()
+    ]
+
+
+def _may_be_record(obj: Any, keys: Path, usual: Any) -> bool:
+    if keys[:2] == _CONDITIONS and usual is not None and keys[3:] in ((), ("status",)):
+        return False  # a condition that is usually there is missing, or says the opposite
+    if keys[0] == "status":
+        return keys not in _OF_THE_PRESENT and (obj["apiVersion"], obj["kind"]) not in BUILT_IN
+    return keys[:2] in _SECTIONS
+
+
+def _as_dict(section: Any) -> Any:
+    if not isinstance(section, list):
+        return section or {}
+    by_type = {str(states.value_at(each, ["type"])): each for each in section}
+    return by_type if len(by_type) == len(section) else section
+
+
+def _field(section: Any, key: str) -> Any:
+    return states.value_at(_as_dict(section), [key])
+
+
+def pattern(path: Path) -> str:
+    """Return the entry of `ignore` for a field. It cannot name the type of a condition."""
+    return ".".join(path[:3] + path[4:] if path[1:3] == _CONDITIONS else path)
