@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import logging
 import re
 import secrets
 from collections.abc import Callable
@@ -14,7 +15,19 @@ import pytest
 from informers import Client, ObjectKey
 from informers.kinds import DEPLOYMENT, SECRET, SERVICE
 from informers.objects.views import Json
-from pysedna.controller import Context, CustomResource, Manager, Owns, Status, TerminalError, crd, readiness
+from pysedna.controller import (
+    Context,
+    CustomResource,
+    Manager,
+    Owns,
+    Status,
+    TemporaryError,
+    TerminalError,
+    Watch,
+    crd,
+    named_by,
+    readiness,
+)
 from pysedna.testing import ConvergenceWarning, Coverage, assert_converges
 from pysedna.testing.convergence.scenario import FAULTS
 
@@ -261,8 +274,37 @@ def test_a_programming_error_that_a_retry_hides_causes_a_warning() -> None:
     def reconcile(app: App, context: Context) -> None:
         assert context.apply_children([workload(DEPLOYMENT)])[DEPLOYMENT]["status"]["readyReplicas"]
 
-    with pytest.warns(ConvergenceWarning, match="a reconcile raised KeyError"):
+    with pytest.warns(ConvergenceWarning, match="the controller raised KeyError"):
         check(operator(reconcile, DEPLOYMENT))
+
+
+TOKEN = child(SECRET, metadata={"name": "token", "namespace": "default"}, data={"key": "YQ=="})
+
+
+@pytest.mark.parametrize("mapping", [lambda secret: [secret["owner"]], named_by(lambda app: app.spec.zone.lower())])
+def test_a_mapping_that_raises_is_a_failure(mapping: Any) -> None:
+    setup = operator(lambda app, context: None, watches=[Watch(SECRET, mapping)])
+    assert "a watch has lost an event, because a function raised" in report(setup, objects=[TOKEN])
+    check(setup, skip=("exception",), objects=[TOKEN])
+
+
+def test_a_logged_exception_causes_a_warning_unless_a_fault_explains_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    log = logging.getLogger("operator")
+    monkeypatch.setattr(log, "disabled", True)
+
+    def logs_errors(parse: Callable[[str], object]) -> Setup:
+        def reconcile(app: App, context: Context) -> None:
+            try:
+                context.apply_children([child(CONFIG_MAP, data={"image": str(parse(app.spec.image))})])
+            except Exception as error:
+                log.warning("failed: %s", error)
+                raise TemporaryError("failed") from error
+
+        return operator(reconcile, CONFIG_MAP)
+
+    with pytest.warns(ConvergenceWarning, match=r"raised ValueError: invalid literal .*test_exploration.py:\d+"):
+        check(logs_errors(int), skip=("unreached",))
+    assert check(logs_errors(str), "refused").faults["refused"]
 
 
 def test_an_example_that_fails_is_not_blamed_on_its_fields_or_its_name() -> None:

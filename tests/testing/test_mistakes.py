@@ -49,7 +49,7 @@ def test_a_bug_of_a_real_operator_is_found_from_its_example(bug: Bug) -> None:
 
 
 @pytest.mark.soak
-@pytest.mark.filterwarnings(TRAP, "ignore:a reconcile raised:pysedna.testing.ConvergenceWarning")
+@pytest.mark.filterwarnings(TRAP, "ignore:.*the controller raised:pysedna.testing.ConvergenceWarning")
 @pytest.mark.parametrize("bug", MISSED, ids=name_of)
 def test_a_bug_that_the_page_names_as_missed_passes(bug: Bug) -> None:
     assert_converges(bug.setup(True), bug.example)

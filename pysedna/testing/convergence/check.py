@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from pysedna.controller.reconcile.runtime import Values
     from pysedna.testing.convergence.search import Reference, Search
 
-_CHECKS = ("edit", "programming-error", "rollback", "stale-config", "unreached")
+_CHECKS = ("edit", "exception", "rollback", "stale-config", "unreached")
 
 
 def assert_converges(

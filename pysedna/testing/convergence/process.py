@@ -164,7 +164,7 @@ class Process:
             self._stack.close()
 
 
-def user_line(controller: Controller, error: BaseException | None = None) -> str:
+def user_line(controller: Controller | None, error: BaseException | None = None) -> str:
     """Return the line of the user's code that is running, or has raised `error`; else where the reconcile begins.
 
     The line that called it is named too, since many controllers send all their writes through one function.
@@ -183,6 +183,8 @@ def user_line(controller: Controller, error: BaseException | None = None) -> str
         return f"{_location(inner, line)}, from {f'line {call}' if nearby else _location(caller, call)}"
     if lines:
         return _location(*lines[0])
+    if controller is None:
+        return "in a watch"
     reconciler = controller.reconciler
     function = reconciler.spec.reconcile if isinstance(reconciler, ObjectReconciler) else reconciler
     code = getattr(getattr(function, "reconcile", function), "__code__", None)

@@ -128,6 +128,14 @@ class StepRecord:
     """The pods that block a StatefulSet, and whether they are unschedulable."""
 
 
+class Raised(NamedTuple):
+    """An exception of the user's code. `loses_events` marks a mistake in a mapping, predicate, index or handler."""
+
+    step: int
+    error: BaseException
+    loses_events: bool
+
+
 @dataclass
 class Run:
     """The record of one run. A `violation` has ended it in its last step."""
@@ -140,8 +148,8 @@ class Run:
     possible: dict[Fault, str] = field(default_factory=dict)
     """With the place of each, in words that are the same in other steps and scenarios."""
     violation: Violation | None = None
-    programming_errors: dict[str, str] = field(default_factory=dict)
-    """By the line of code, errors that look like mistakes of programming."""
+    exceptions: dict[str, Raised] = field(default_factory=dict)
+    """By the line of code, the first exception that was raised or logged there, unless a fault explains it."""
     has_failed_step: bool = False
     used_random: bool = False
     cost: int = 0

@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-import logging
 import math
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
-from contextlib import contextmanager, nullcontext
 from fnmatch import fnmatchcase
 from typing import Any
 
+from informers.errors import describe_exception
 from pysedna.testing.convergence import history, states
 from pysedna.testing.convergence.coverage import Coverage
-from pysedna.testing.convergence.judge import problem_of, report
+from pysedna.testing.convergence.judge import Problem, problem_of, report
 from pysedna.testing.convergence.scenario import FAULTS, Fault, Run, Scenario
 from pysedna.testing.convergence.simulation import play
 
@@ -58,17 +57,18 @@ class Search:
         """Play a run, and pay for it."""
         is_replay = not options and self._replayed == (scenario.name, [*faults])
         self.has_replayed |= is_replay
-        with nullcontext() if is_replay else _without_logging():
-            run = play(scenario, faults, **options)
+        run = play(scenario, faults, silent=not is_replay, **options)
         self.coverage.runs += 1
         self.spent += run.cost
         for step_record in run.step_records if self.skips("stale-config") else ():
             step_record.stale.clear()
-        for line, error in (
-            () if scenario.tolerated or self.skips("programming-error") else run.programming_errors.items()
-        ):
-            advice = 'A later attempt succeeded. If that is intended, pass skip=["programming-error"].'
-            self.warnings.setdefault(line, f"a reconcile raised {error} ({line}). {advice}")
+        for line, (step, error, loses_events) in () if self.skips("exception") else run.exceptions.items():
+            text = f"{describe_exception(error)} ({line})"
+            if loses_events and not faults:
+                problem = Problem(step, f"a watch has lost an event, because a function raised {text}")
+                raise report(run, problem, 'If no such object can exist, pass skip=["exception"].') from error
+            advice = 'A reconcile can raise TerminalError or TemporaryError instead. Or pass skip=["exception"].'
+            self.warnings.setdefault(line, f"{run.step_records[step].title}: the controller raised {text}. {advice}")
         return run
 
     def accept(self, run: Run) -> Reference:
@@ -215,14 +215,3 @@ def _generalize(reference: Run, second: Run) -> None:
     if problem := problem_of(second, reference):
         advice = "Two runs without faults differ. Is there state outside of setup, such as a global variable?"
         raise report(second, problem, advice)
-
-
-@contextmanager
-def _without_logging() -> Iterator[None]:
-    """Keep the errors of hundreds of runs from burying the report."""
-    level = logging.root.manager.disable
-    logging.disable()
-    try:
-        yield
-    finally:
-        logging.disable(level)

@@ -16,16 +16,24 @@ from unittest import mock
 
 import time_machine
 
-from informers import ApiError, InvalidError, NotFoundError, ObjectKey, RequestTimeout, ServiceUnavailableError
-from informers.errors import describe_exception
+from informers import (
+    ApiError,
+    ConflictError,
+    InvalidError,
+    NotFoundError,
+    ObjectKey,
+    RequestTimeout,
+    ServiceUnavailableError,
+)
+from informers.errors import InformersError, describe_exception
 from informers.objects.models import kind_of
 from informers.rest.request import Request
-from pysedna.controller import Controller, CustomResource, Manager, TemporaryError, TerminalError, crd
+from pysedna.controller import Cancelled, Controller, CustomResource, Manager, TemporaryError, TerminalError, crd
 from pysedna.controller.children.marks import OWNER_UID
 from pysedna.controller.reconcile.request_pool import Task, one_by_one
-from pysedna.testing.convergence import outside, states, survey
+from pysedna.testing.convergence import logged, outside, states, survey
 from pysedna.testing.convergence.process import Connection, Crash, Process, user_line
-from pysedna.testing.convergence.scenario import Fault, Run, Scenario, StepRecord, Violation
+from pysedna.testing.convergence.scenario import Fault, Raised, Run, Scenario, StepRecord, Violation
 from pysedna.testing.convergence.world import Record, SimulatedClock, World
 from pysedna.testing.fake_client import FakeClient
 
@@ -39,6 +47,8 @@ _RECONCILES = 5000
 _MOVE_SECONDS = 1.0
 _MOVES = 500  # of the cluster in one step
 _START_COST = 10  # of a process, in reconciles
+_MISTAKES = (ArithmeticError, AttributeError, LookupError, NameError, TypeError)
+_EXPECTED = (InformersError, TemporaryError, TerminalError, Cancelled)  # from a reconcile
 
 
 def idle_manager(scenario: Scenario) -> Manager:
@@ -63,12 +73,19 @@ def with_watched_kinds(scenario: Scenario) -> Scenario:
 
 
 def play(
-    scenario: Scenario, faults: Sequence[Fault] = (), *, shifted: bool = False, used: bool = False, seed: int = 0
+    scenario: Scenario,
+    faults: Sequence[Fault] = (),
+    *,
+    shifted: bool = False,
+    used: bool = False,
+    seed: int = 0,
+    silent: bool = True,
 ) -> Run:
     """Play the steps.
 
     :param shifted: all times, uids, resource versions and generated names are different
     :param used: the outside system has served the same steps before, and the deletion of their objects
+    :param silent: nothing is logged
     """
     with time_machine.travel(_EPOCH + _SHIFT * shifted, tick=False) as traveller, ExitStack() as stack:
         stack.callback(random.setstate, random.getstate())
@@ -76,9 +93,9 @@ def play(
         if scenario.reset is not None:
             scenario.reset()
         if used:
-            _Simulation(scenario, (), SimulatedClock(traveller.shift), shifted).play(then_delete=True)
+            _Simulation(scenario, (), SimulatedClock(traveller.shift), shifted).play(silent, then_delete=True)
             traveller.move_to(_EPOCH)
-        return _Simulation(scenario, faults, SimulatedClock(traveller.shift), shifted).play()
+        return _Simulation(scenario, faults, SimulatedClock(traveller.shift), shifted).play(silent)
 
 
 class _StepInterrupted(Exception):
@@ -107,9 +124,13 @@ class _Simulation:
         self._audited: list[Record] = []  # the objects that have got the condition of another writer
         self._invalid: list[Exception] = []  # the answer to the last write, if the server found it invalid
         self._down = self._may_overlap = self._is_calling = False
-        self._process = self._start()
 
-    def play(self, *, then_delete: bool = False) -> Run:
+    def play(self, silent: bool, *, then_delete: bool = False) -> Run:
+        with logged.intercepted(self._note_logged, silent=silent):
+            self._process = self._start()
+            return self._play_steps(then_delete)
+
+    def _play_steps(self, then_delete: bool) -> Run:
         random_state = random.getstate()
         try:
             with outside.intercepted(self._scenario.services, self._call):
@@ -414,9 +435,9 @@ class _Simulation:
         with suppress(Crash):
             error = self._process.reconcile(controller, key)
             if error is not None and repr(error) != repr(before):
-                self._trace_line(f"raises {describe_exception(error)}  ({(line := user_line(controller, error))})")
-                if isinstance(error, AttributeError | LookupError | NameError | TypeError):
-                    self._run.programming_errors.setdefault(line, describe_exception(error))
+                self._trace_line(f"raises {describe_exception(error)}  ({user_line(controller, error)})")
+                if not isinstance(error, _EXPECTED):
+                    self._note(error)
         self._controller, self._heading = None, ""
         self._clock.advance(_TICK)
         for uid in self._process.warned_owners("ChildrenKept") if self._run.faults else ():
@@ -530,6 +551,17 @@ class _Simulation:
         return response
 
     # Checks
+
+    def _note_logged(self, error: BaseException, logger: str) -> None:
+        if not isinstance(error, TemporaryError | TerminalError | Cancelled | NotFoundError | ConflictError):
+            self._note(error, in_informer=logger.startswith("informers."))
+
+    def _note(self, error: BaseException, *, in_informer: bool = False) -> None:
+        """Record an exception. A fault explains a failed request or call, and whatever the code makes of that."""
+        is_mistake = isinstance(error, _MISTAKES) and not isinstance(error, InformersError)
+        if is_mistake or not self._run.faults:
+            raised = Raised(self._step, error, loses_events=is_mistake and in_informer)
+            self._run.exceptions.setdefault(user_line(self._controller, error), raised)
 
     def _check_invariant(self) -> None:
         try:

@@ -1,0 +1,31 @@
+"""Intercepts the log of a run, to see the exceptions that the library or the user's code catches and only logs."""
+
+from __future__ import annotations
+
+import logging
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from unittest import mock
+
+
+@contextmanager
+def intercepted(note: Callable[[BaseException, str], None], *, silent: bool) -> Iterator[None]:
+    """Call `note` with the exception and the logger's name for each warning and error, even if logging is disabled.
+
+    :param silent: drop all records, so that the errors of hundreds of runs do not bury the report
+    """
+    is_enabled, handle = logging.Logger.isEnabledFor, logging.Logger.handle
+
+    def is_wanted(logger: logging.Logger, level: int) -> bool:
+        return level >= logging.WARNING or (not silent and is_enabled(logger, level))
+
+    def inspect(logger: logging.Logger, record: logging.LogRecord) -> None:
+        error = record.exc_info[1] if record.exc_info else sys.exc_info()[1]
+        if error is not None and record.levelno >= logging.WARNING:
+            note(error, record.name)
+        if not silent and is_enabled(logger, record.levelno):
+            handle(logger, record)
+
+    with mock.patch.multiple(logging.Logger, isEnabledFor=is_wanted, handle=inspect):
+        yield
