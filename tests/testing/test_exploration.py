@@ -6,6 +6,7 @@ import itertools
 import logging
 import re
 import secrets
+import time
 from collections.abc import Callable
 from typing import Any, Literal
 
@@ -25,6 +26,7 @@ from pysedna.controller import (
     TerminalError,
     Watch,
     crd,
+    every_object,
     named_by,
     readiness,
 )
@@ -158,8 +160,8 @@ def test_a_stateful_set_that_hangs_after_a_rollback_is_explained() -> None:
     assert "Now Pod/default/a-0 blocks its StatefulSet" in text
     assert "kubernetes/issues/67250" in text
     with pytest.warns(ConvergenceWarning, match="67250"):
-        check(placed("OrderedReady"), "edit", skip=("edit:spec.zone", "edit:spec.disk"))
-    check(placed("Parallel"), "edit", skip=("edit:spec.image", "edit:spec.disk"))
+        check(placed("OrderedReady"), "edit", skip=("edit:spec.zone", "edit:spec.disk", "edit:metadata"))
+    check(placed("Parallel"), "edit", skip=("edit:spec.image", "edit:spec.disk", "edit:metadata"))
 
 
 @pytest.mark.parametrize("restarts", [False, True])
@@ -316,11 +318,54 @@ def test_an_example_that_fails_is_not_blamed_on_its_fields_or_its_name() -> None
     assert coverage.refused == {"the example": "TerminalError: the database is down"}
 
 
-def test_a_name_that_is_too_long_for_a_label_is_named() -> None:
+def test_a_name_that_is_too_long_for_a_label_causes_a_warning() -> None:
     def reconcile(app: App, context: Context) -> None:
         context.apply_children([child(CONFIG_MAP, metadata={"labels": {"app": app.name}})])
 
     fields = tuple(f"edit:spec.{name}" for name in Spec.__struct_fields__)
-    assert "64 characters" in check(operator(reconcile, CONFIG_MAP), "edit", skip=fields).refused["metadata.name"]
+    with pytest.warns(ConvergenceWarning, match="with a name of 64 characters, the example fails .InvalidError"):
+        check(operator(reconcile, CONFIG_MAP), "edit", skip=fields)
     limited = crd(App, max_name_length=63)
     assert not check(operator(reconcile, CONFIG_MAP), "edit", skip=fields, kinds=[limited]).refused
+
+
+def test_an_input_needs_a_watch() -> None:
+    def reconcile(app: App, context: Context) -> None:
+        tokens = context.client.resource(SECRET).list(namespace="default")
+        context.apply_children([child(CONFIG_MAP, data=dict(token["data"])) for token in tokens])
+
+    options: Json = {"objects": [TOKEN], "skip": ("edit:spec",), "rbac": False}
+    text = report(operator(reconcile, CONFIG_MAP), "edit", "down", **options)
+    assert "Step 2 (delete Secret/default/token)" in text
+    assert "is there a watch for it?" in text
+    watched = operator(reconcile, CONFIG_MAP, watches=[Watch(SECRET, every_object)])
+    fields = check(watched, "edit", "down", **options).fields
+    assert fields == ["Secret/default/token", "Secret/default/token.stringData.key"]
+
+
+def test_an_input_that_only_an_option_names_is_edited_too() -> None:
+    def copies_once(app: App, context: Context) -> None:
+        token = app.spec.zone and context.get(SECRET, f"default/{app.spec.zone}")
+        if token is None and app.spec.zone:
+            raise TerminalError("no such Secret")
+        copies = [child(CONFIG_MAP, data=dict(token["data"]))] if token else []
+        context.apply_children(copies and (context.children(CONFIG_MAP) or copies))
+
+    setup = operator(copies_once, CONFIG_MAP, watches=[Watch(SECRET, named_by("spec.zone"))])
+    with pytest.warns(ConvergenceWarning, match=r'(?s)stringData.key to "a2".* depends on the history'):
+        check(setup, "edit", skip=("edit:spec.image", "edit:spec.disk"), objects=[TOKEN])
+
+
+def test_time_passes_between_edits() -> None:
+    def setup(manager: Manager) -> None:
+        started: list[float] = []
+
+        def reconcile(app: App, context: Context) -> None:
+            if app.metadata.generation > 1:
+                started.append(time.time())
+                if time.time() > started[0] + 1800:  # the start of the first upgrade, not of this one
+                    raise TerminalError("the upgrade has timed out")
+
+        operator(reconcile)(manager)
+
+    assert "the upgrade has timed out, but only if time passes" in report(setup, "edit")

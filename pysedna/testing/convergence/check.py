@@ -20,6 +20,7 @@ from pysedna.testing.convergence.scenario import FAULTS, Fault, Scenario, Step
 
 if TYPE_CHECKING:
     from informers.objects.models import Kind
+    from informers.objects.views import Json
     from pysedna.controller import Manager
     from pysedna.controller.reconcile.runtime import Values
     from pysedna.testing.convergence.search import Reference, Search
@@ -69,7 +70,8 @@ def assert_converges(
         other runnables are not started
     :param scenario: a valid object, as a dict or a model. Or a list of steps: functions that change the cluster
         through the client they get, and `timedelta` values that move the clock ahead
-    :param objects: what the cluster contains at the start, as for `FakeClient`
+    :param objects: what the cluster contains at the start, as for `FakeClient`. With an example, these are deleted
+        and edited too
     :param kinds: custom kinds as for `FakeClient`, besides those that the controllers watch, and the `CRD` or `CRDS`
         of the module that defines `setup`
     :param others: functions that play other controllers. They get a client, and are called until they change nothing
@@ -161,7 +163,8 @@ def _references(
         search.calibrate(written)
         yield written
         return
-    explorer = Explorer(search, scenario, *_example_and_schema(example, manager))
+    obj, schema = _example_and_schema(example, manager)
+    explorer = Explorer(search, scenario, obj, schema, [*_inputs(scenario.objects, obj, manager)])
     for case in explorer.cases():
         if only in (None, case.scenario.name) and (reference := explorer.check(case)) and case.is_ordinary:
             yield reference
@@ -188,6 +191,17 @@ def _example_and_schema(example: object, manager: Manager) -> tuple[dict[str, An
         metadata["namespace"] = obj["metadata"].get("namespace") or "default"
     content = {name: value for name, value in obj.items() if name != "status"}
     return content | {"metadata": metadata}, kind.custom.openapi if kind.custom else {}
+
+
+def _inputs(objects: Sequence[object], example: Json, manager: Manager) -> Iterator[tuple[Json, Json]]:
+    """Yield the objects that can change, with their schemas. A CRD or namespace would take others with it."""
+    manifests = [*map(to_json, objects)]
+    namespaces = {obj["metadata"].get("namespace") for obj in (example, *manifests)}
+    for obj in manifests:
+        is_in_use = obj["kind"] == "Namespace" and obj["metadata"]["name"] in namespaces
+        if not is_in_use and obj["kind"] != "CustomResourceDefinition":
+            manifest, schema = _example_and_schema(obj, manager)
+            yield obj | manifest, schema
 
 
 def _replay(search: Search, references: Iterator[Reference], faults: Sequence[Fault], text: str) -> None:

@@ -6,6 +6,7 @@ Where there is no schema, the example stands in for it.
 
 from __future__ import annotations
 
+import base64
 import re
 from collections import deque
 from collections.abc import Iterator, Sequence
@@ -166,6 +167,17 @@ def put(obj: Any, schema: Json, path: Path, value: Any) -> Any:
     inner = schema.get("properties", {}).get(key, schema.get("additionalProperties"))
     result = parent | {key: put(parent.get(key, ABSENT), inner if isinstance(inner, dict) else {}, path[1:], value)}
     return {name: item for name, item in result.items() if item is not ABSENT}
+
+
+def with_string_data(obj: Json) -> Json:
+    """Return a Secret with its text in `stringData`, where it can be edited. Other objects stay as they are."""
+    if obj["kind"] != "Secret" or not obj.get("data"):
+        return obj
+    try:
+        texts = {key: base64.b64decode(value).decode() for key, value in obj["data"].items()}
+    except ValueError:
+        return obj
+    return obj | {"data": {}, "stringData": texts | obj.get("stringData", {})}
 
 
 def texts_in(value: Any) -> set[str]:

@@ -7,18 +7,18 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from informers import BadRequestError, InvalidError, KindNotFoundError, NotFoundError, ObjectKey
+from informers import BadRequestError, InvalidError, KindNotFoundError, NotFoundError, ObjectKey, Resource
 from informers.errors import describe_exception
 from informers.objects.views import Json
 from pysedna.apiserver.workloads import BROKEN
 from pysedna.controller import TemporaryError, TerminalError
 from pysedna.testing.convergence import edits, history, states
 from pysedna.testing.convergence.judge import Problem, difference, report, stale_pod
-from pysedna.testing.convergence.scenario import Run, Scenario, Step
+from pysedna.testing.convergence.scenario import Fault, Run, Scenario, Step
 from pysedna.testing.convergence.search import Reference, Search
 from pysedna.testing.fake_client import FakeClient
 
@@ -46,12 +46,16 @@ class Case(NamedTuple):
 
 
 class Explorer:
-    """`schema` is that of the example's kind, or empty. The methods raise AssertionError."""
+    """`inputs` are the `objects`. Each comes with the schema of its kind, which may be empty, as does the example.
 
-    def __init__(self, search: Search, scenario: Scenario, example: Json, schema: Json) -> None:
+    The methods raise AssertionError.
+    """
+
+    def __init__(
+        self, search: Search, scenario: Scenario, example: Json, schema: Json, inputs: Sequence[tuple[Json, Json]]
+    ) -> None:
         self._search, self._scenario, self._example, self._schema = search, scenario, example, schema
-        self._kind = example["apiVersion"], example["kind"]
-        self._key = ObjectKey(example["metadata"].get("namespace", ""), example["metadata"]["name"])
+        self._inputs = inputs
         self._created: dict[str, Reference | None] = {}
         self._counts: Counter[str] = Counter()
 
@@ -61,18 +65,21 @@ class Explorer:
         Each field is edited in the example, and again when all options are set, since some matter only together.
         """
         example = self._example
-        steps = [self._create(example), _named("delete", self._delete), self._create(example)]
+        steps = [self._create(example), _delete("delete", example), self._create(example)]
         yield Case(self._with("life", steps), (example, None, example))
+        if not self._search.skips("edit:metadata.name"):
+            self._try_long_name()
+        self._change_inputs(example, self._inputs, share=1 / 4)
         full = example
         for field in edits.fields(example, self._schema):
             for case in self._edit(example, field):
                 yield case
                 if case.is_ordinary and not field.current:
                     full = self._with_option(full, field, case.equivalents[1])
+        names = edits.texts_in(full) - edits.texts_in(example)
+        self._change_inputs(full, [each for each in self._inputs if _key(each[0]).name in names], share=5 / 8)
         for field in edits.fields(full, self._schema) if full != example else ():
             yield from self._edit(full, field) if not field.missing else ()
-        if self._search.spent < self._search.budget / 2 and not self._search.skips("edit:metadata.name"):
-            self._try_long_name()
 
     def check(self, case: Case) -> Reference | None:
         """Play and judge a case without faults. Return None if the server refuses one of its edits."""
@@ -86,6 +93,13 @@ class Explorer:
             search.calibrate(reference)  # at once, to see whether runs are repeatable at all
             start, _, deleted = run.step_records[:3]  # the example may leave records in other objects
             history.without_records(start, deleted, search.records, earlier=start)
+        for error in () if run.step_records[1].errors else run.step_records[-1].errors:
+            text = f"a spec that was accepted at first fails with {describe_exception(error)}"
+            if not case.is_ordinary:
+                self._warn(run, text)
+            # A controller may refuse to go back, as to a smaller volume, but not merely because time has passed.
+            elif not search.play(replace(case.scenario, idles=False)).step_records[-1].errors:
+                raise report(run, Problem(len(case.equivalents), f"{text}, but only if time passes between the steps"))
         for step, obj in enumerate(case.equivalents, start=1):
             step_record = run.step_records[step]
             if obj is None or step_record.errors or (created := self._create_directly(obj)) is None:
@@ -120,7 +134,8 @@ class Explorer:
         ways = edits.changes(field) if search.spent < search.budget / 2 else None
         reaches_pods = False
         for way in ways or ():
-            candidates = [(value, edits.put(base, self._schema, field.path, value)) for value in way]
+            values = [*way, *self._references(field)] if edits.texts_in(way) - edits.texts_in(base) else way
+            candidates = [(value, edits.put(base, self._schema, field.path, value)) for value in values]
             if (choice := self._choose(base, field, candidates)) is None:
                 continue
             value, edited, created = choice
@@ -137,6 +152,12 @@ class Explorer:
         is_group = isinstance(field.value, dict) and ("properties" in field.schema or not field.schema)
         if not is_group and name not in coverage.fields and name not in coverage.fields_left_out:
             coverage.fields_left_out.append(name)
+
+    def _references(self, field: edits.Field) -> list[Any]:
+        """Return values that name one of the inputs, in case the controller refuses a made-up name."""
+        names = sorted({_key(obj).name for obj, _ in self._inputs} - edits.texts_in(field.current))
+        ways = edits.changes(field, names) if names else []
+        return [value for way in ways for value in way if edits.texts_in(value) & {*names}]
 
     def _choose(
         self, base: Json, field: edits.Field, candidates: list[tuple[Any, Json]]
@@ -160,13 +181,14 @@ class Explorer:
             )
             if not has_invented_text and not is_reported and not isinstance(error, NotFoundError):
                 self._search.accept(self._search.play(replace(run.scenario, tolerated=())))
+            if not has_invented_text and isinstance(error, InvalidError | BadRequestError):
+                self._warn(run, f"the server keeps refusing a write with {describe_exception(error)}")
             self._note_refusal(field.name, describe_exception(error))
         return refused
 
     def _edit_and_revert(self, base: Json, field: edits.Field, value: Any, edited: Json, *, is_good: bool) -> Case:
         self._counts[field.name] += 1
-        title = f"remove {field.name}" if value is edits.ABSENT else f"set {field.name} to {_show(value)}"
-        steps = [self._create(base), self._update(title, edited), self._update("take that back", base)]
+        steps = [self._create(base), _update(_title(field.name, value), edited), _update("take that back", base)]
         scenario = self._with(f"edit:{field.name}:{self._counts[field.name]}", steps)
         if is_good:
             return Case(scenario, (None, edited, base))
@@ -182,11 +204,23 @@ class Explorer:
 
     def _try_long_name(self) -> None:
         limit = states.value_at(self._schema, ("properties", "metadata", "properties", "name", "maxLength"))
-        name = self._key.name.ljust(min(limit or _LONG_NAME, _LONG_NAME), "x")
+        name = _key(self._example).name.ljust(min(limit or _LONG_NAME, _LONG_NAME), "x")
         created = self._create_directly(edits.put(self._example, {}, ("metadata", "name"), name), "metadata.name")
-        for error in created.run.step_records[1].errors[:1] if created else ():
-            advice = f"with {len(name)} characters, {type(error).__name__}; crd() has max_name_length"
-            self._note_refusal("metadata.name", advice)
+        usual = self._run_of(self._example).step_records[1]
+        if created is None or usual.errors:
+            return
+        step_record, text = created.run.step_records[1], f"with a name of {len(name)} characters"
+        if any(isinstance(error, TerminalError) for error in step_record.errors):
+            self._note_refusal("metadata.name", f"{text}, TerminalError")
+        elif step_record.errors or len(step_record.unready) > len(usual.unready):
+            reason = [*map(describe_exception, step_record.errors), *step_record.unready.values()][0]
+            self._warn(created.run, f"{text}, the example fails ({reason[:_SHOWN]}). crd() has max_name_length")
+
+    def _warn(self, run: Run, text: str) -> None:
+        name = run.scenario.name.rpartition(":")[0] or run.scenario.name
+        steps = ", ".join(step_record.title for step_record in run.step_records[1:])
+        advice = f' If that is intended, pass skip=["{name}"].' if name.startswith("edit:") else ""
+        self._search.warnings.setdefault(name, f"{steps}: {text}.{advice}")
 
     def _note_refusal(self, field: str, reason: str) -> None:
         """A field is not to blame if the controller does not accept the example either."""
@@ -208,26 +242,116 @@ class Explorer:
         assert created is not None
         return created.run
 
+    # Inputs
+
+    def _change_inputs(self, base: Json, inputs: Sequence[tuple[Json, Json]], share: float) -> None:
+        """Delete and edit the inputs after `base` is created, until `share` of the budget is spent."""
+        search, coverage = self._search, self._search.coverage
+        for name, change, undo, tolerated in _input_changes(inputs):
+            if search.skips(f"edit:{name}"):
+                continue
+            if search.spent >= search.budget * share:
+                coverage.fields_left_out += {name} - {*coverage.fields, *coverage.fields_left_out}
+                continue
+            self._counts[name] += 1
+            scenario = self._with(f"edit:{name}:{self._counts[name]}", [self._create(base), change, undo])
+            run = search.play(replace(scenario, tolerated=tolerated))
+            if not run.has_failed_step:
+                self._check_input(search.accept(run), base, change)
+                coverage.fields += {name} - {*coverage.fields}
+
+    def _check_input(self, reference: Reference, base: Json, change: Step) -> None:
+        """Fail if only a restart makes the controller follow. Other differences cause warnings.
+
+        A controller may use an input only once, and may keep its children while an input is missing.
+        """
+        search, run = self._search, reference.run
+        for step in (2, 3):
+            step_record = run.step_records[step]
+            if step_record.trace <= {*step_record.inputs} and not search.skips("down"):
+                restarted = search.play(run.scenario, [Fault("down", step)])
+                has_written = restarted.step_records[-1].trace != step_record.trace
+                if has_written and not restarted.violation and search.judge(restarted, reference):
+                    lines = difference(restarted.step_records[step], step_record, ())
+                    text = "the change is missed: is there a watch for it? (- after a restart, + in this run)"
+                    raise report(run, Problem(step, "\n".join([text, *lines])))
+        changed, created = run.step_records[2], self._create_directly(base)
+        comparisons = [(created, run.step_records[3])]
+        if not changed.errors and not any(line.startswith("delete ") for line in changed.inputs):
+            at_once = _named("", lambda client: (change(client), self._create(base)(client)))
+            comparisons.append((search.accept(search.play(replace(run.scenario, steps=[at_once]))), changed))
+            if stale := stale_pod(changed, run.step_records[1]):
+                self._warn(run, stale)
+        for expected, actual in comparisons:
+            assert expected is not None
+            optional = actual.kept | expected.run.step_records[1].kept
+            if difference(expected.run.step_records[1], actual, optional):
+                search.calibrate(expected)
+                if lines := difference(expected.run.step_records[1], actual, optional):
+                    self._warn(run, "\n".join([f"the state after {actual.title} depends on the history:", *lines]))
+
     # Steps
 
     def _with(self, name: str, steps: list[Step]) -> Scenario:
-        return replace(self._scenario, name=name, steps=steps)
+        return replace(self._scenario, name=name, steps=steps, idles=True)
 
     def _create(self, obj: Json) -> Step:
         fields = obj.get("spec") or {name: obj[name] for name in obj.keys() - {"apiVersion", "kind", "metadata"}}
         title = "create the example" if obj is self._example else f"create it with {_show(fields, 4 * _SHOWN)}"
-        return _named(title, lambda client: client.resource(self._kind).create(obj))
+        return _named(title, lambda client: _resource(client, obj).create(obj))
 
-    def _update(self, title: str, obj: Json) -> Step:
-        def update(client: FakeClient) -> None:
-            resource = client.resource(self._kind)
-            stored = resource.get(self._key).to_dict()
-            resource.replace(obj | {name: stored[name] for name in ("metadata", "status") if name in stored})
 
-        return _named(title, update)
+def _input_changes(
+    inputs: Sequence[tuple[Json, Json]],
+) -> Iterator[tuple[str, Step, Step, tuple[type[Exception], ...]]]:
+    """Yield a name, a change, the step that takes it back, and the errors that may last in between.
 
-    def _delete(self, client: FakeClient) -> None:
-        client.resource(self._kind).delete(self._key)
+    Nothing says what an object without a schema may contain, or whether an object may be missing.
+    """
+    for obj, _ in inputs:
+        name = states.title(obj)
+        yield name, _delete(f"delete {name}", obj), _create_again(obj), (Exception,)
+    for stored, schema in inputs:
+        obj = edits.with_string_data(stored)
+        for field in edits.fields(obj, schema):
+            name = f"{states.title(obj)}.{field.name}"
+            for value, *_ in edits.changes(field):
+                change = _update(_title(name, value), edits.put(obj, schema, field.path, value))
+                yield name, change, _update("take that back", obj), _REFUSALS if schema else (Exception,)
+
+
+def _title(name: str, value: Any) -> str:
+    return f"remove {name}" if value is edits.ABSENT else f"set {name} to {_show(value)}"
+
+
+def _update(title: str, obj: Json) -> Step:
+    def update(client: FakeClient) -> None:
+        resource = _resource(client, obj)
+        stored = resource.get(_key(obj)).to_dict()
+        resource.replace(obj | {name: stored[name] for name in ("metadata", "status") if name in stored})
+
+    return _named(title, update)
+
+
+def _delete(title: str, obj: Json) -> Step:
+    return _named(title, lambda client: _resource(client, obj).delete(_key(obj)))
+
+
+def _create_again(obj: Json) -> Step:
+    def create(client: FakeClient) -> None:
+        _resource(client, obj).create(obj)
+        if obj.get("status"):
+            _resource(client, obj).patch(_key(obj), {"status": obj["status"]}, subresource="status")
+
+    return _named("create it again", create)
+
+
+def _resource(client: FakeClient, obj: Json) -> Resource[Any]:
+    return client.resource(obj["apiVersion"], obj["kind"])
+
+
+def _key(obj: Json) -> ObjectKey:
+    return ObjectKey(obj["metadata"].get("namespace", ""), obj["metadata"]["name"])
 
 
 def _named(title: str, function: Callable[[FakeClient], object]) -> Step:

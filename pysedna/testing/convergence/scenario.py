@@ -88,6 +88,8 @@ class Scenario:
     lifespans: Values | None = None
     name: str = ""
     """Only a generated scenario has one. Its runs end when they have come to rest after their faults."""
+    idles: bool = False
+    """Whether `quiet` seconds pass between the steps."""
     tolerated: tuple[type[Exception], ...] = ()
     """Further errors with which a controller may refuse a spec."""
     accesses: AccessLog = field(default_factory=AccessLog)

@@ -186,7 +186,7 @@ class _Simulation:
         self._writes, self._moves, self._place, reactions = 0, 0, "", world.reactions
         self._orphans = []
         extended = self._disconnect()
-        self._clock.advance(self._pause)
+        self._clock.advance(self._pause + self._idle_time())
         try:
             with (
                 world.as_user(step_record.inputs),
@@ -215,6 +215,12 @@ class _Simulation:
         if world.reactions > reactions or (self._process.errors and not self._run.faults):
             for fault in [fault for fault in self._run.possible if fault.extended and fault.step == self._step - 1]:
                 del self._run.possible[fault]
+
+    def _idle_time(self) -> float:
+        """Return the time before a step. No timer may fire in it, as none would after a mere creation."""
+        scenario, is_at_rest = self._scenario, self._run.step_records[-2].state is not None
+        has_timer = self._process.next_due() < self._clock.now() + scenario.quiet * (len(scenario.steps) + 1)
+        return scenario.quiet if scenario.idles and self._step > 1 and is_at_rest and not has_timer else 0.0
 
     def _call_as_user(self, call: Callable[..., bytes], request: Request, timeout: float | None) -> bytes:
         """Serve a request of a step. The deletion of a reconciled object may get another propagation policy."""
