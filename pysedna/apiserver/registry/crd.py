@@ -175,7 +175,7 @@ def _version_problems(version: Json, path: str) -> Iterator[FieldError]:
     if not isinstance(openapi, dict):
         yield FieldError.required(where)
         return
-    if openapi.get("type") != "object":
+    if openapi.get("type") != "object" and (openapi.get("type") or not openapi.get(PRESERVE)):
         yield FieldError.invalid(f"{where}.type", openapi.get("type", ""), "must be object at the root")
     unusable = [*_value_problems(openapi, where)]
     yield from unusable or _structure_problems(openapi, where)

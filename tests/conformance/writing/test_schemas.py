@@ -54,6 +54,16 @@ def test_preserved_unknown_fields_stay_and_known_ones_below_them_are_pruned_by_t
     }
 
 
+def test_a_root_that_preserves_unknown_fields_needs_no_type(api: Api, namespace: str) -> None:
+    version = _version(schema={"openAPIV3Schema": {"x-kubernetes-preserve-unknown-fields": True}})
+    definition = _create_definition(api, namespace, {"versions": [version]})
+    assert definition["kind"] == "CustomResourceDefinition"
+    widgets = f"/apis/{namespace}.example.com/v1/namespaces/{namespace}/widgets"
+    widget = {"apiVersion": f"{namespace}.example.com/v1", "kind": "Widget", "metadata": {"name": "w"}, "any": [1]}
+    eventually(lambda: api.create(widgets, widget).get("any") == [1])
+    api.delete(f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{definition['metadata']['name']}")
+
+
 def test_embedded_resources_keep_their_kind_and_metadata(api: Api, define: Define, widget: Make) -> None:
     embedded = {"type": "object", "x-kubernetes-embedded-resource": True, "properties": {"spec": {"type": "object"}}}
     widgets = define(_object(template=embedded))
@@ -504,6 +514,7 @@ def test_a_nested_schema_with_a_value_of_the_wrong_json_type_cannot_be_decoded(
             {"versions": [_version(schema={"openAPIV3Schema": {"type": "string"}})]},
             "openAPIV3Schema.type",
         ),
+        ({"versions": [_version(schema={"openAPIV3Schema": {"description": "a"}})]}, "openAPIV3Schema.type"),
         (_schema({"properties": {"a": INTEGER}}), "openAPIV3Schema.properties[spec].type"),
         (
             {"versions": [_version(additionalPrinterColumns=[{"name": "A", "type": "string", "jsonPath": "a"}])]},
