@@ -160,7 +160,7 @@ def _pod(pod: Json, now: str) -> Iterator[Move]:
     if is_unschedulable(pod):
         condition = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}
         yield from _report(pod, phase="Pending", conditions=[condition])
-    elif phase == "Pending":
+    elif phase == "Pending" or _has_new_image(pod):
         if not spec.get("nodeName"):
             yield Move("bind", pod)
         crashes = restarts and is_broken(pod)
@@ -169,6 +169,11 @@ def _pod(pod: Json, now: str) -> Iterator[Move]:
     elif not restarts:
         state = {"terminated": {"exitCode": int(is_broken(pod)), "finishedAt": now}}
         yield _pod_status(pod, "Failed" if is_broken(pod) else "Succeeded", state, ready=False)
+
+
+def _has_new_image(pod: Json) -> bool:
+    images = {each["name"]: each.get("image", "") for each in pod["spec"]["containers"]}
+    return any(each.get("image") != images.get(each["name"]) for each in pod["status"].get("containerStatuses", ()))
 
 
 def _pod_status(pod: Json, phase: str, state: Json, *, ready: bool) -> Move:

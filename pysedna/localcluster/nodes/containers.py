@@ -14,7 +14,7 @@ from typing import Any
 from informers.objects.timestamps import unix_time
 from informers.objects.views import Json
 from pysedna.controller import rfc3339
-from pysedna.localcluster.nodes.container_status import restart_delay, restarts, terminated_state
+from pysedna.localcluster.nodes.container_status import restart_delay, restarts, stop, terminated_state
 
 Timestamps = Mapping[str, float]
 # A container that runs for 0 s and restarts without delay would otherwise keep `advance` busy for ever.
@@ -28,6 +28,7 @@ class Plan:
     `restart` is the pod's restartPolicy, or "Always" for a sidecar.
     """
 
+    image: str
     start_seconds: float
     run_seconds: float | None
     exit_code: int
@@ -62,12 +63,14 @@ def _step(
     """The next status if a step is due, else None and the time at which it is due (None: never)."""
     name, state = status["name"], status["state"]
     since = timestamps.setdefault(name, now if "waiting" in state else _since(state, now))
+    if "terminated" in state and not restarts(plan.restart, int(state["terminated"].get("exitCode", 0))):
+        return None, None
+    if status.get("image", "") != plan.image:
+        return _change_image(status, plan.image, now, timestamps), None
     if "running" in state:
         due = None if plan.run_seconds is None else since + plan.run_seconds
         return _when(due, now, lambda at: _exit(status, plan, at, timestamps))
     if "terminated" in state:
-        if not restarts(plan.restart, int(state["terminated"].get("exitCode", 0))):
-            return None, None
         return _after_exit(status, plan, now, timestamps, uid)
     if state["waiting"].get("reason") == "CrashLoopBackOff":
         due = since + _backoff(plan, status, timestamps)
@@ -98,6 +101,17 @@ def _run(status: Json, at: float, timestamps: dict[str, float], uid: str, *, res
         "imageID": status.get("image", ""),
         "containerID": f"simulated://{uid}/{status['name']}/{count}",
     }
+
+
+def _change_image(status: Json, image: str, now: float, timestamps: dict[str, float]) -> Json:
+    """Replace the container at once. As in a kubelet, neither the restart policy nor a back-off applies."""
+    name = status["name"]
+    timestamps[name], timestamps[f"{name}/crashes"] = now, 0
+    if status["state"].get("waiting", {}).get("reason") in ("ContainerCreating", "PodInitializing"):
+        return {**status, "image": image}
+    stopped = stop(status, now)
+    creating = {"state": {"waiting": {"reason": "ContainerCreating"}}, "lastState": stopped["state"]}
+    return {**stopped, **creating, "image": image, "restartCount": status["restartCount"] + 1}
 
 
 def _exit(status: Json, plan: Plan, at: float, timestamps: dict[str, float]) -> Json:

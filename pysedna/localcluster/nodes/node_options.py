@@ -21,7 +21,8 @@ class NodeOptions:
     """How the containers of a simulated node behave.
 
     :param start_seconds: seconds from the creation or restart of a container until it runs.
-    :param run_seconds: seconds that it runs before it exits; None runs for ever.
+    :param run_seconds: seconds that it runs before it exits. With None, the pod of a Job runs for one second, and any
+        other pod forever.
     :param exit_code: the code that it then exits with.
     :param stop_seconds: seconds that a deleted pod takes to stop, unless its grace period is shorter.
     :param stop_exit_code: the exit code of a container that is stopped.
@@ -51,7 +52,7 @@ class NodeOptions:
 
         :param annotations: such as ``{"simulate.pysedna.io/run-seconds": "5"}``. Invalid values are ignored.
         """
-        changes: dict[str, float | int] = {}
+        changes: dict[str, float | None] = {}
         for name in ("start-seconds", "run-seconds", "stop-seconds", "init-seconds", "evict-seconds"):
             seconds = _number(annotations.get(PREFIX + name))
             if seconds is not None and seconds >= 0:
@@ -60,6 +61,8 @@ class NodeOptions:
             code = _number(annotations.get(PREFIX + name))
             if code is not None and 0 <= code <= 255 and code == int(code):
                 changes[name.replace("-", "_")] = int(code)
+        if annotations.get(PREFIX + "run-seconds") == "forever":
+            changes["run_seconds"] = None
         return replace(self, **changes) if changes else self  # type: ignore[arg-type]
 
 

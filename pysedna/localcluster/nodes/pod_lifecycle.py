@@ -7,7 +7,7 @@ whether to delete the pod.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from informers.objects.views import Json
@@ -23,6 +23,8 @@ from pysedna.localcluster.nodes.pod_status import (
     mark_evicted,
     summary,
 )
+
+_JOB_SECONDS = 1.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,6 +42,9 @@ def sync_pod(
 ) -> SyncResult:
     """Bring a bound pod, given as a plain dict, to its state at `now`. `timestamps`: those of the last result."""
     metadata, spec = pod["metadata"], pod["spec"]
+    owners = [(owner["apiVersion"], owner["kind"]) for owner in metadata.get("ownerReferences") or ()]
+    if options.run_seconds is None and ("batch/v1", "Job") in owners:
+        options = replace(options, run_seconds=_JOB_SECONDS)
     options = options.for_pod(metadata.get("annotations") or {})
     if is_finished(pod.get("status") or {}):
         return SyncResult(dict(pod["status"]), None, is_removable(metadata), timestamps)
@@ -80,7 +85,7 @@ def _containers(
     remembered, wakes = dict(timestamps), list[float]()
 
     def advance(current: Json, container: Mapping[str, Any], restart: str, initial: bool) -> Json:
-        plan = _plan(options, restart, initial=initial)
+        plan = _plan(options, container.get("image", ""), restart, initial=initial)
         found = c.advance(current, plan, now, remembered, uid=pod["metadata"].get("uid", ""))
         remembered.update(found.timestamps)
         if found.wake is not None:
@@ -90,8 +95,8 @@ def _containers(
     return advance_in_order(status, pod["spec"], advance), min(wakes, default=None), remembered
 
 
-def _plan(options: NodeOptions, restart: str, *, initial: bool) -> c.Plan:
+def _plan(options: NodeOptions, image: str, restart: str, *, initial: bool) -> c.Plan:
     run, code = options.run_seconds, options.exit_code
     if initial:
         run, code = None if restart == "Always" else options.init_seconds, options.init_exit_code
-    return c.Plan(options.start_seconds, run, code, restart, options.backoff_base, options.backoff_max)
+    return c.Plan(image, options.start_seconds, run, code, restart, options.backoff_base, options.backoff_max)

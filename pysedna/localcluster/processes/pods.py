@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from informers.objects.views import Json
 from pysedna.localcluster.nodes.container_status import restarts
 from pysedna.localcluster.nodes.pod_status import (
+    INIT,
     advance_in_order,
     advance_stopping,
     final_status,
@@ -47,10 +48,13 @@ def sync_pod(
     if is_finished(pod.get("status") or {}):
         return PodStep(dict(pod["status"]), stop=stop, remove=is_removable(metadata))
     deleting = metadata.get("deletionTimestamp") is not None
+    outdated = set() if deleting else _outdated(pod, runs)
     start, wakes = dict[str, Run](), list[float]()
 
     def advance_container(status: Json, container: Mapping[str, Any], restart: str, initial: bool) -> Json:
         run, times = runs.get(status["name"]), (options.backoff_base, options.backoff_max)
+        if run is not None and status["name"] in outdated:  # as in a kubelet: at once, whatever the policy
+            run, restart = replace(run, crashes=0), "Always"
         step = advance(status, run, restart, now, uid=metadata["uid"], backoff=times)
         if step.start is not None:
             start[status["name"]] = step.start
@@ -61,16 +65,24 @@ def sync_pod(
     # If the node simulated its pods before, the status has other addresses.
     known = {name: value for name, value in (pod.get("status") or {}).items() if name not in ("hostIP", "podIP")}
     before = initial_status({**pod, "status": known}, now, pod_ip=pod_ip, host_ip=host_ip)
-    if not deleting and not _is_done(spec, runs):
-        return PodStep(
-            summary(advance_in_order(before, spec, advance_container), spec, now), start, wake=min(wakes, default=None)
-        )
+    if outdated or not (deleting or _is_done(spec, runs)):
+        status = summary(advance_in_order(before, spec, advance_container), spec, now)
+        return PodStep(status, start, stop=outdated & alive, wake=min(wakes, default=None))
     status = advance_stopping(before, spec, advance_container)
     if alive:
         return PodStep(_keep_phase(before["phase"], status, spec, now), stop=stop)
     if deleting:
         return PodStep(final_status(status, spec, now), remove=is_removable(metadata))
     return PodStep(summary(status, spec, now))
+
+
+def _outdated(pod: Mapping[str, Any], runs: Mapping[str, Run]) -> set[str]:
+    """The names of the containers whose image was edited before they had ended for good."""
+    spec, status = pod["spec"], pod.get("status") or {}
+    images = {each["name"]: each.get("image") for each in (*(spec.get("initContainers") or ()), *spec["containers"])}
+    reported = (*(status.get(INIT) or ()), *(status.get("containerStatuses") or ()))
+    ended = {each["name"] for each in reported if "terminated" in each["state"]}
+    return {name for name, run in runs.items() if run.image not in (None, images[name])} - ended
 
 
 def _is_done(spec: Mapping[str, Any], runs: Mapping[str, Run]) -> bool:

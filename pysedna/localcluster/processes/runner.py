@@ -123,7 +123,7 @@ class ProcessRunner:
         container = next(entry for entry in containers if entry["name"] == name)
         try:
             launch = self._launcher.prepare(pod, container, run.restarts)
-            known.start(name, with_probes(run, container), launch)
+            known.start(name, replace(with_probes(run, container), image=container.get("image")), launch)
         except (CreateContainerError, OSError) as error:
             before = known.runs.get(name)
             if before is None or before.message != str(error):

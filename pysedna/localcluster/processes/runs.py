@@ -38,6 +38,7 @@ class Run:
     message: str = ""
     has_started: bool = True
     ready: bool = True
+    image: str | None = None  # known once this node has started it
 
     @property
     def alive(self) -> bool:
@@ -119,9 +120,11 @@ def _state(run: Run, status: Json, uid: str) -> Json:
         "started": running and run.has_started,
         "ready": running and run.has_started and run.ready,
     }
+    if run.image is not None:
+        result["image"] = run.image
     if run.started is not None:
         result["containerID"] = f"process://{uid}/{status['name']}/{run.restarts}"
-        result["imageID"] = status.get("image", "")
+        result["imageID"] = result.get("image", "")
     if run.reason == REFUSED:
         result["state"] = {"waiting": {"reason": REFUSED, "message": run.message}}
     elif run.ended is not None:

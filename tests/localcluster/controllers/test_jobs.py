@@ -72,7 +72,7 @@ def test_a_suspended_job_has_no_pods_until_it_is_resumed(kit: Kit, job: Callable
 
 
 def test_the_pods_of_a_deleted_job_are_deleted(kit: Kit, job: Callable[..., Object]) -> None:
-    job({"simulate.pysedna.io/run-seconds": "3600"}, parallelism=2)
+    job({"simulate.pysedna.io/run-seconds": "forever"}, parallelism=2)
     kit.wait("Job", "j", lambda found: (found["status"] or {}).get("ready") == 2, **API)
     names = [pod.name for pod in kit.list("Pod")]
     kit.delete("Job", "j", **API, propagation="Background")

@@ -292,3 +292,38 @@ def test_the_phase_of_an_evicted_pod_follows_from_its_exit_code(code: str, phase
     life = Life(pod(annotations={PREFIX + "evict-seconds": "5", PREFIX + "stop-exit-code": code})).at(0).at(1)
     assert (life.phase, life.wake) == ("Running", 5.0)
     assert (life.at(5).phase, life.conditions["DisruptionTarget"], life.last.remove) == (phase, "True", False)
+
+
+@pytest.mark.parametrize(
+    ("owner", "annotation", "ends"),
+    [
+        ("batch/v1", None, 2),
+        ("batch/v1", "5", 6),
+        ("batch/v1", "forever", None),
+        ("example.com/v1", None, None),
+    ],
+)
+def test_the_pod_of_a_job_finishes_unless_it_is_annotated(owner: str, annotation: str | None, ends: int | None) -> None:
+    worker = pod(restartPolicy="Never", annotations={PREFIX + "run-seconds": annotation} if annotation else {})
+    worker["metadata"]["ownerReferences"] = [{"apiVersion": owner, "kind": "Job", "name": "j"}]
+    life = Life(worker).at(0).at(1)
+    assert life.wake == ends
+    assert life.at(100).phase == ("Succeeded" if ends else "Running")
+
+
+@pytest.mark.parametrize("policy", ["Always", "Never"])
+@pytest.mark.parametrize(("edited", "restarts"), [(0.5, 0), (5, 1)], ids=["while it starts", "while it runs"])
+def test_a_container_is_replaced_when_its_image_is_edited(policy: str, edited: float, restarts: int) -> None:
+    life = Life(pod(restartPolicy=policy)).at(0).at(edited)
+    life.pod["spec"]["containers"][0]["image"] = "new"
+    assert (life.at(edited).conditions["Ready"], life.wake) == ("False", edited + 1)
+    container = life.at(edited + 1).container()
+    assert (container["imageID"], container["restartCount"], container["ready"]) == ("new", restarts, True)
+    assert ("terminated" in container["lastState"]) == bool(restarts)
+
+
+def test_a_new_image_does_not_repeat_an_init_container() -> None:
+    life = Life(pod(initContainers=[{"name": "init", "image": "img"}])).at(0).at(1).at(2)
+    before = life.status
+    life.pod["spec"]["initContainers"][0]["image"] = "new"
+    assert life.at(3).status == before

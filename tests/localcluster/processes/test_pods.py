@@ -160,3 +160,19 @@ def test_a_container_whose_node_was_killed_is_restarted() -> None:
     assert run is not None
     assert run.exit_code == 137
     assert step(pod(), 5, main=run).start["main"].restarts == 1
+
+
+@pytest.mark.parametrize("policy", ["Always", "Never"])
+def test_a_container_is_replaced_at_once_when_its_image_is_edited(policy: str) -> None:
+    edited, old = pod(restartPolicy=policy), replace(RUNNING, image="old", crashes=5)
+    assert [*step(edited, main=old).stop] == ["main"]
+    [new] = step(edited, main=replace(old, ended=T0)).start.values()
+    found = step(edited, main=replace(new, started=T0, image="i"))
+    assert (main(found)["imageID"], main(found)["restartCount"], [*found.stop]) == ("i", 1, [])
+
+
+def test_a_new_image_does_not_repeat_an_init_container() -> None:
+    runs = {"init": replace(SUCCEEDED, image="old"), "main": RUNNING}
+    before = step(pod(initContainers=[{"name": "init", "image": "old"}]), **runs).status
+    found = step({**pod(initContainers=[{"name": "init", "image": "new"}]), "status": before}, **runs)
+    assert (found.start, found.status) == ({}, before)

@@ -148,6 +148,15 @@ def test_a_container_is_restarted_when_its_liveness_probe_fails(own_pods: Pods) 
     assert last["containerStatuses"][0]["lastState"]["terminated"]["exitCode"] == 143
 
 
+def test_a_container_is_restarted_when_its_image_is_edited(pods: Pods) -> None:
+    key = pods.create("p", "exec sleep 1000").key
+    pods.wait("p", is_ready)
+    edit = [{"op": "replace", "path": "/spec/containers/0/image", "value": "new"}]
+    pods.client.resource("v1", "Pod").patch(key, edit, type="json")
+    status = pods.wait("p", lambda status: is_ready(status) and status["containerStatuses"][0]["image"] == "new")
+    assert status["containerStatuses"][0]["restartCount"] == 1
+
+
 @pytest.mark.slow
 def test_processes_end_with_a_killed_cluster_and_run_again_with_the_next(tmp_path: Path) -> None:
     kubeconfig, mark, old = tmp_path / "kubeconfig", f"1000.{os.getpid()}", tmp_path / "nodes/pods/old"
