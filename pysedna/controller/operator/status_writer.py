@@ -165,6 +165,7 @@ class StatusWriter:
             try:
                 draft.current = self._versions.write(current, send) if version else send()
                 self._drop_pruned_fields(desired, draft.current)
+                _log_readiness(current, stored, desired)
                 if status.is_ours(status.ready_of(desired)):
                     self._withdraw_unrecognizable(resource, draft)
                 return
@@ -213,6 +214,16 @@ def _desired(
     # If we have to write, that write creates the next generation, so report that one.
     desired = dated(fields=fields, generation=draft.current.generation)
     return desired if desired == stored else dated(fields=fields, generation=draft.current.generation + 1)
+
+
+def _log_readiness(obj: Object, old: Json, new: Json) -> None:
+    """Log a change of the condition Ready, so that the log shows what a rollout waits for, and when it ends."""
+    before, after = (
+        [ready.get(field, "") for field in ("status", "reason", "message")] if ready else None
+        for ready in map(status.ready_of, (old, new))
+    )
+    if after is not None and after != before:
+        _log.info("%s %s: Ready=%s (%s)", obj.kind, obj.key, after[0], after[2] or after[1])
 
 
 def _refused(error: InvalidError) -> set[str]:
