@@ -59,7 +59,7 @@ def children(app: App) -> Iterator[Child]:
 
 def reconcile(app: App, context: Context) -> None:
     stored = context.apply_children(children(app))
-    status = stored[apps_v1.StatefulSet].status  # None on the embedded cluster, which runs no StatefulSets
+    status = stored[apps_v1.StatefulSet].status  # may be None right after its creation
     app.status.replicas = (status and status.readyReplicas) or 0
     app.status.log = "" if stored.ready else context.client.logs(f"{app.key}-0", tail=1, default="")
 

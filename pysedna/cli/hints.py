@@ -1,4 +1,4 @@
-"""Hints for mistakes that are otherwise hard to see: a missing CRD, a class that differs from it, a stuck stage."""
+"""Hints for mistakes that are otherwise hard to see: a missing CRD, and a class that differs from its CRD."""
 
 from __future__ import annotations
 
@@ -13,24 +13,12 @@ from informers.objects.models import kind_of
 from informers.objects.views import Json
 from pysedna.cli.mismatches import mismatches
 from pysedna.controller import Manager, Watch
-from pysedna.controller.operator.reconciler import ObjectReconciler
 from pysedna.controller.operator.subject import is_custom
 from pysedna.controller.webhooks.webhook import Webhook
 
 _log = logging.getLogger(__name__)
 _POLL_SECONDS = 0.2
 _REQUEST_SECONDS = 1.0  # a hint must not delay the shutdown
-_NOT_READY_LOCALLY = {
-    ("batch", "Job"): (
-        "pods are simulated and run forever; to complete a Job:\n"
-        "  kubectl annotate pods --selector job-name=NAME simulate.pysedna.io/run-seconds=0"
-    ),
-    ("", "PersistentVolumeClaim"): (
-        "this cluster has no storage; to mark a claim as bound:\n"
-        """  kubectl patch pvc NAME --subresource status --type merge -p '{"status": {"phase": "Bound"}}'"""
-    ),
-    ("apps", "StatefulSet"): "a StatefulSet gets no pods in this cluster, so the stages after it do not start",
-}
 
 
 def crd_line(manager: Manager, kind: GroupVersionKind) -> str:
@@ -38,17 +26,6 @@ def crd_line(manager: Manager, kind: GroupVersionKind) -> str:
     if kind in map(kind_of, _classes(manager)):
         return f"CRD = crd({kind.kind})"
     return 'from informers import yaml; CRD = yaml.load(open("crd.yaml", "rb").read())'
-
-
-def local_cluster_hints(manager: Manager) -> list[str]:
-    """Describe the kinds of children that do not become ready on a local cluster, and what to do about it."""
-    owned = {
-        (kind_of(child.kind).group, kind_of(child.kind).kind)
-        for controller in manager.controllers()
-        if isinstance(controller.reconciler, ObjectReconciler)
-        for child in controller.reconciler.owns
-    }
-    return [hint for kind, hint in _NOT_READY_LOCALLY.items() if kind in owned]
 
 
 def field_hints(manager: Manager, crds: Sequence[Json]) -> list[str]:

@@ -152,7 +152,7 @@ def _local_cluster(control_plane: ControlPlaneName) -> Iterator[str]:
 
 
 def _run(options: RunOptions) -> None:
-    from pysedna.cli.hints import add_hints, local_cluster_hints
+    from pysedna.cli.hints import add_hints
 
     controllers = ControllerModule(options.controller)
 
@@ -172,8 +172,6 @@ def _run(options: RunOptions) -> None:
         if options.local:  # only now, so that the first write finds its CRD and is checked by the webhooks
             export = f"export KUBECONFIG={options.kubeconfig}"
             click.echo(f"to use the {options.control_plane} cluster in another terminal: {export}")
-            for hint in local_cluster_hints(manager):
-                click.echo(hint)
 
     with ExitStack() as servers:
         options.run(setup)

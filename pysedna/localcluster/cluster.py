@@ -148,6 +148,7 @@ class LocalCluster:
         from pysedna.apiserver.garbage.object_graph import ObjectGraph
         from pysedna.controller import Manager
         from pysedna.localcluster.controllers import NodeOptions, setup_cluster_nodes, setup_controllers
+        from pysedna.localcluster.volume_provisioner import setup_provisioner
 
         # The server is on this machine and has few clients, so informers reconnect at once after an interruption.
         reconnect = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.5))
@@ -162,6 +163,8 @@ class LocalCluster:
                 return graph
 
             setup_controllers(manager, server.call(index_objects))
+        else:
+            setup_provisioner(manager)
         setup_cluster_nodes(manager, nodes=simulated, options=options, process_nodes=self._process_nodes)
         self._controllers = threading.Thread(
             target=manager.run, args=(self._stop_controllers,), name="localcluster-controllers", daemon=True

@@ -15,6 +15,9 @@ from pysedna.testing.control_plane.control_plane import ControlPlane
 from pysedna.testing.control_plane.servers import CONTROLLERS
 from pysedna.testing.control_plane.settings import Settings
 
+# A bare `ControlPlane` does not run these, so that tests can write the status of their kinds.
+_MORE_CONTROLLERS = ("statefulset-controller", "daemonset-controller", "persistentvolume-binder-controller")
+
 
 def start_control_plane(cleanup: ExitStack, *, controllers: bool, process_nodes: ProcessNodes | None) -> ControlPlane:
     """Start a control plane, which runs until `cleanup` is closed.
@@ -25,7 +28,7 @@ def start_control_plane(cleanup: ExitStack, *, controllers: bool, process_nodes:
     """
     # Our nodes must never join the user's cluster, where they would take over pending pods.
     settings = replace(Settings.from_environment(), use_existing_cluster=False)
-    names = CONTROLLERS if controllers else ()
+    names = (*CONTROLLERS, *_MORE_CONTROLLERS) if controllers else ()
     flags = ["--disable-admission-plugins=TaintNodesByCondition"]  # no controller would remove the taint of a new node
     if process_nodes is None:
         return cleanup.enter_context(ControlPlane(controllers=names, api_server_args=flags, settings=settings))

@@ -12,10 +12,7 @@ import pytest
 from click.testing import CliRunner
 
 from informers import Client, Object
-from pysedna import Manager
 from pysedna.cli import cli
-from pysedna.cli.hints import local_cluster_hints
-from pysedna.testing import FakeClient
 
 PLAN, DEPLOYMENT = ("example.com/v1", "BackupPlan"), ("apps/v1", "Deployment")
 PYSEDNA = [sys.executable, "-m", "pysedna"]
@@ -88,22 +85,6 @@ def test_a_file_that_cannot_be_run_gives_an_error_with_advice(
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 1
     assert done.stderr.startswith(f"error: {file}: {message}")
-
-
-@pytest.mark.parametrize(
-    ("kind", "expected"),
-    [
-        (("batch/v1", "Job"), ["kubectl annotate pods"]),
-        (("v1", "PersistentVolumeClaim"), ["kubectl patch pvc"]),
-        (("apps/v1", "StatefulSet"), ["StatefulSet gets no pods"]),
-        (("example.com/v1", "Job"), []),
-        (DEPLOYMENT, []),
-    ],
-)
-def test_only_children_that_hang_on_a_local_cluster_get_a_hint(kind: tuple[str, str], expected: list[str]) -> None:
-    manager = Manager(FakeClient(), name="backups", http=None)
-    manager.reconciler(PLAN, print, owns=[kind])
-    assert all(text in hint for text, hint in zip(expected, local_cluster_hints(manager), strict=True))
 
 
 @pytest.fixture

@@ -100,17 +100,24 @@ def test_the_children_of_an_app_follow_its_spec_and_its_password_stays(cluster: 
         wait_for_deletion(apps, key)
 
 
+@pytest.fixture(scope="module")
+def plane() -> Iterator[ControlPlane]:
+    """A control plane with workload controllers but no nodes, so a test decides what happens to each pod."""
+    with ControlPlane(controllers=["statefulset", "job", "deployment", "replicaset", "garbagecollector"]) as plane:
+        yield plane
+
+
 @pytest.mark.kube
-def test_an_app_recovers_when_a_wrong_image_is_corrected() -> None:
+def test_an_app_recovers_when_a_wrong_image_is_corrected(plane: ControlPlane) -> None:
     def images_after_kubelet() -> list[str]:
-        images = {pod.key: pod["spec"]["containers"][0]["image"] for pod in pods.list()}
+        images = {pod.key: pod["spec"]["containers"][0]["image"] for pod in pods.list(label_selector="example.com/app")}
         for key in (key for key, image in images.items() if image != "typo"):
             with suppress(NotFoundError):
                 pods.patch(key, {"status": running}, subresource="status")
         return [*images.values()]
 
     running = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
-    with ControlPlane(controllers=["statefulset"]) as plane, operator(plane, "application.py") as apps:
+    with operator(plane, "application.py") as apps:
         pods = plane.client.resource("v1", "Pod")
         apps.create({"metadata": {"name": "shop", "namespace": "default"}, "spec": {"image": "typo", "replicas": 3}})
         for image in ("v1", "v2", "v2"):  # after a wrong first image, a wrong update, and as a rollback
@@ -121,7 +128,7 @@ def test_an_app_recovers_when_a_wrong_image_is_corrected() -> None:
 
 
 @pytest.mark.kube
-def test_a_shop_installs_upgrades_survives_a_failed_migration_and_rolls_back() -> None:
+def test_a_shop_installs_upgrades_survives_a_failed_migration_and_rolls_back(plane: ControlPlane) -> None:
     def finish(tier: str, image: str, phase: str) -> None:
         """Play the kubelet until a pod of this tier and image is in this phase."""
 
@@ -150,8 +157,8 @@ def test_a_shop_installs_upgrades_survives_a_failed_migration_and_rolls_back() -
         assert [image_of(pod) for pod in pods.list(label_selector="tier=web")] == [image] * 2
         return deployments.get(key)
 
-    key, controllers = "default/books", ["statefulset", "job", "deployment", "replicaset", "garbagecollector"]
-    with ControlPlane(controllers=controllers) as plane, operator(plane, "shop.py") as shops:
+    key = "default/books"
+    with operator(plane, "shop.py") as shops:
         pods, secrets = plane.client.resource("v1", "Pod"), plane.client.resource("v1", "Secret")
         jobs, deployments = plane.client.resource("batch/v1", "Job"), plane.client.resource("apps/v1", "Deployment")
         shops.create({"metadata": {"name": "books", "namespace": "default"}, "spec": {"image": "shop:1"}})

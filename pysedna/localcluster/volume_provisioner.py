@@ -1,0 +1,59 @@
+"""Stands in for a storage driver on the real control plane: gives each claim a volume without any storage behind it.
+
+kube-controller-manager binds the two. Its own provisioner for tests cannot expand volumes, and leaves files in /tmp.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+from informers import ObjectKey
+from informers.errors import AlreadyExistsError, NotFoundError
+from pysedna.controller import Context, Manager
+
+_DRIVER = "simulate.pysedna.io"
+_CLAIM, _VOLUME = ("v1", "PersistentVolumeClaim"), ("v1", "PersistentVolume")
+# With this annotation, Kubernetes leaves the deletion of a released volume to the driver.
+_PROVISIONED_BY = "pv.kubernetes.io/provisioned-by"
+
+
+def setup_provisioner(manager: Manager) -> None:
+    """Create the default StorageClass, and add controllers that create, expand and delete the volumes of any class."""
+    # The API server lets a claim grow only if it has a class that allows it.
+    metadata = {"name": "standard", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}
+    storage_class = {"metadata": metadata, "provisioner": _DRIVER, "allowVolumeExpansion": True}
+    manager.client.resource("storage.k8s.io/v1", "StorageClass").create(storage_class)
+    manager.controller("volume-provisioner", _CLAIM, _provision)
+    manager.controller("volume-deleter", _VOLUME, _delete_if_released)
+
+
+def _provision(key: ObjectKey, context: Context) -> None:
+    cached = context.get(_CLAIM, key)
+    if cached is None or cached.deletion_timestamp:
+        return
+    claim, name = cached.to_dict(), f"pvc-{cached.uid}"
+    spec, capacity = claim["spec"], {"storage": claim["spec"]["resources"]["requests"]["storage"]}
+    if spec.get("volumeName", name) != name or claim["status"].get("capacity") == capacity:
+        return
+    volumes = context.client.resource(_VOLUME)
+    if claim["status"]["phase"] == "Bound":
+        volumes.patch(name, {"spec": {"capacity": capacity}})
+        context.client.resource(_CLAIM).patch(key, {"status": {"capacity": capacity}}, subresource="status")
+        return
+    volume = {field: spec.get(field) for field in ("accessModes", "storageClassName", "volumeMode")} | {
+        "capacity": capacity,
+        "claimRef": {"namespace": key.namespace, "name": key.name, "uid": cached.uid},
+        "csi": {"driver": _DRIVER, "volumeHandle": name},
+        "persistentVolumeReclaimPolicy": "Delete",
+    }
+    with suppress(AlreadyExistsError):
+        volumes.create({"metadata": {"name": name, "annotations": {_PROVISIONED_BY: _DRIVER}}, "spec": volume})
+
+
+def _delete_if_released(key: ObjectKey, context: Context) -> None:
+    volume = context.get(_VOLUME, key)
+    if volume is None or volume.annotations.get(_PROVISIONED_BY) != _DRIVER:
+        return
+    if (volume["status"]["phase"], volume["spec"]["persistentVolumeReclaimPolicy"]) == ("Released", "Delete"):
+        with suppress(NotFoundError):
+            context.client.resource(_VOLUME).delete(key)
