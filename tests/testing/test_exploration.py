@@ -318,13 +318,14 @@ def test_an_example_that_fails_is_not_blamed_on_its_fields_or_its_name() -> None
     assert coverage.refused == {"the example": "TerminalError: the database is down"}
 
 
-def test_a_name_that_is_too_long_for_a_label_causes_a_warning() -> None:
+def test_a_name_that_is_too_long_for_a_label_causes_a_warning_if_the_crd_allows_it_explicitly() -> None:
     def reconcile(app: App, context: Context) -> None:
         context.apply_children([child(CONFIG_MAP, metadata={"labels": {"app": app.name}})])
 
     fields = tuple(f"edit:spec.{name}" for name in Spec.__struct_fields__)
+    assert "64 characters" in check(operator(reconcile, CONFIG_MAP), "edit", skip=fields).refused["metadata.name"]
     with pytest.warns(ConvergenceWarning, match="with a name of 64 characters, the example fails .InvalidError"):
-        check(operator(reconcile, CONFIG_MAP), "edit", skip=fields)
+        check(operator(reconcile, CONFIG_MAP), "edit", skip=fields, kinds=[crd(App, max_name_length=100)])
     limited = crd(App, max_name_length=63)
     assert not check(operator(reconcile, CONFIG_MAP), "edit", skip=fields, kinds=[limited]).refused
 

@@ -19,7 +19,7 @@ MISSED = [bug for bug in BUGS if bug.source in PAGE]
 FOUND = [bug for bug in BUGS if bug not in MISSED]
 FAMILIES = (mistakes.Operator, mistakes.Replicas, mistakes.Bucket)
 OPERATORS = [operator for family in FAMILIES for operator in family.__subclasses__() if operator not in FAMILIES]
-TRAP = "ignore:.*(blocks its StatefulSet|with a name of 64 characters):pysedna.testing.ConvergenceWarning"
+TRAP = "ignore:.*blocks its StatefulSet:pysedna.testing.ConvergenceWarning"
 
 
 def name_of(bug: Bug) -> str:

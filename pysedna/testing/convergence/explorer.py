@@ -210,11 +210,17 @@ class Explorer:
         if created is None or usual.errors:
             return
         step_record, text = created.run.step_records[1], f"with a name of {len(name)} characters"
-        if any(isinstance(error, TerminalError) for error in step_record.errors):
-            self._note_refusal("metadata.name", f"{text}, TerminalError")
-        elif step_record.errors or len(step_record.unready) > len(usual.unready):
-            reason = [*map(describe_exception, step_record.errors), *step_record.unready.values()][0]
-            self._warn(created.run, f"{text}, the example fails ({reason[:_SHOWN]}). crd() has max_name_length")
+        if not step_record.errors and len(step_record.unready) <= len(usual.unready):
+            return
+        reason = [*map(describe_exception, step_record.errors), *step_record.unready.values()][0]
+        # Most operators cannot handle every name, and their status says so. It is a mistake only if the CRD promises
+        # that this length works, or if the error is not a refusal.
+        allowed = TerminalError if limit else (TerminalError, InvalidError)
+        is_refused = all(isinstance(error, allowed) for error in step_record.errors)
+        if is_refused and (step_record.errors or not limit):
+            self._note_refusal("metadata.name", f"{text} (crd() has max_name_length): {reason}")
+        else:
+            self._warn(created.run, f"{text}, the example fails ({reason[:_SHOWN]})")
 
     def _warn(self, run: Run, text: str) -> None:
         name = run.scenario.name.rpartition(":")[0] or run.scenario.name
