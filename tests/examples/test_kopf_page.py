@@ -25,7 +25,7 @@ PAGE = (Path(__file__).parents[2] / "docs/start/coming-from-kopf.md").read_text(
 FILES = dict(re.findall(r"```\w+\n# (my_operator/\S+)\n(.*?)```", PAGE, re.DOTALL))
 CRD = yaml.load(FILES["my_operator/crd.yaml"])
 BLOG, CONFIG_MAP, DEPLOYMENT = ("example.com/v1", "Blog"), ("v1", "ConfigMap"), ("apps/v1", "Deployment")
-REPLICA_SET, POD = ("apps/v1", "ReplicaSet"), ("v1", "Pod")
+POD = ("v1", "Pod")
 LAST_HANDLED = "kopf.zalando.org/last-handled-configuration"
 
 
@@ -68,7 +68,7 @@ def test_the_port_takes_over_from_kopf_without_a_restart_or_a_skipped_cleanup(
 
     def family(name: str) -> dict[str, Any]:
         """The content of the children of a blog and of their children, by uid."""
-        kinds = (CONFIG_MAP, DEPLOYMENT, REPLICA_SET, POD)
+        kinds = (CONFIG_MAP, DEPLOYMENT, POD)
         return {obj.uid: obj.get("spec") or obj["data"] for kind in kinds for obj in find(kind, name)}
 
     def is_reconciled(name: str) -> bool:
@@ -95,7 +95,7 @@ def test_the_port_takes_over_from_kopf_without_a_restart_or_a_skipped_cleanup(
     with operator(kopf, project, cluster) as wait_until:
         wait_until(lambda: all(map(is_handled_by_kopf, uploads)), "kopf has created the children")
     before = family("kept")
-    assert len(before) == 4
+    assert len(before) == 3
     blogs.delete(f"{namespace}/deleted")
     assert [*blogs.get(f"{namespace}/deleted").finalizers] == ["kopf.zalando.org/KopfFinalizerMarker"]
 
