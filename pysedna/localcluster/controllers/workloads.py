@@ -11,7 +11,7 @@ import time
 from collections.abc import Iterator, Sequence
 from functools import partial
 
-from informers import GroupVersionKind, Object, ObjectKey
+from informers import Event, GroupVersionKind, Object, ObjectKey
 from informers.errors import AlreadyExistsError, ApiError, ConflictError, NotFoundError
 from informers.kinds import DEPLOYMENT, JOB, NODE, POD
 from informers.objects.views import Json
@@ -23,6 +23,7 @@ from pysedna.localcluster.nodes.scheduler import placement_changed
 _STATEFUL_SET, _DAEMON_SET = GroupVersionKind("apps/v1", "StatefulSet"), GroupVersionKind("apps/v1", "DaemonSet")
 _CLAIM = GroupVersionKind("v1", "PersistentVolumeClaim")
 _BY_CONTROLLER, _BY_STEM = "workload-controller", "workload-stem"
+_DELAY_PER_REPLICA = 0.001  # seconds
 
 
 def setup_workloads(manager: Manager) -> None:
@@ -38,7 +39,8 @@ def setup_workloads(manager: Manager) -> None:
         _CLAIM: [],
     }
     for kind, related in watches.items():
-        manager.controller(f"{kind.kind.lower()}s", kind, partial(reconciler.reconcile, kind), watches=related)
+        reconcile, delay = partial(reconciler.reconcile, kind), partial(reconciler.event_delay, kind)
+        manager.controller(f"{kind.kind.lower()}s", kind, reconcile, watches=related, event_delay=delay)
 
 
 class Workloads:
@@ -74,6 +76,11 @@ class Workloads:
                 if move.verb == "create":
                     self._recorder.event(cached, "Warning", "FailedCreate", f"Error creating: {error.message}")
                 raise
+
+    def event_delay(self, kind: GroupVersionKind, key: ObjectKey, _: Event) -> float:
+        """Each step reads all pods of a workload, so a large one collects events for longer before the next step."""
+        cached = self._listers[kind].get(key)
+        return 0.0 if cached is None else _DELAY_PER_REPLICA * int((cached.get("status") or {}).get("replicas", 0))
 
     def _related(self, obj: Object) -> Iterator[Object]:
         """Yield the pods and claims of a workload. A StatefulSet goes by their names, since it adopts orphans."""
