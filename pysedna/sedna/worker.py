@@ -1,0 +1,348 @@
+"""What a Sedna worker needs: its settings, reports to the local controller, and the counters of joint inference.
+
+This file needs only the standard library of Python 3.8 or newer. Copy it into your image as `sedna_worker.py`, or
+import `pysedna.sedna.worker` where pysedna is installed. docs/sedna/workers.md says which worker gets which setting.
+"""
+
+from __future__ import annotations
+
+import atexit
+import json
+import logging
+import os
+import threading
+from collections.abc import Callable, Mapping, Sequence
+from http.client import HTTPException
+from typing import Any, Generic, NamedTuple, TypeVar
+from urllib.error import HTTPError
+from urllib.request import ProxyHandler, Request, build_opener
+
+__all__ = ["InferenceCounters", "Reporter", "SettingError", "Settings", "settings"]
+
+T = TypeVar("T")
+_log = logging.getLogger(__name__)
+_MAX_PENDING = 100  # reports
+_REQUEST_TIMEOUT = 10.0  # seconds, like the next two
+_RESULT_TIMEOUT, _PROGRESS_TIMEOUT = 60.0, 5.0  # how long `close` waits
+
+
+class SettingError(Exception):
+    """A variable is not set, or its value is malformed."""
+
+
+def _read(name: str, parse: Callable[[str], T], default: T | None = None) -> T:
+    text = os.environ.get(name)
+    if text is None:
+        if default is None:
+            raise SettingError(f"the variable {name} is not set")
+        return default
+    try:
+        return parse(text)
+    except (ValueError, TypeError, KeyError) as error:
+        raise SettingError(f"the variable {name} has the malformed value {text!r}: {error}") from None
+
+
+def _boolean(text: str) -> bool:
+    if text.lower() not in ("true", "false"):
+        raise ValueError("expected true or false")
+    return text.lower() == "true"
+
+
+def _parameters(text: str) -> dict[str, str]:
+    return {item["key"]: item["value"] for item in json.loads(text) or ()}
+
+
+class _Variable(Generic[T]):
+    """An attribute that reads the variable with its name in upper case."""
+
+    def __init__(self, parse: Callable[[str], T], default: T | None = None) -> None:
+        self._parse, self._default = parse, default
+
+    def __set_name__(self, owner: type, name: str) -> None:
+        self._name = name.upper()
+
+    def __get__(self, instance: object, owner: type) -> T:
+        if instance is None:  # help() looks at the class
+            return self  # type: ignore[return-value]
+        return _read(self._name, self._parse, self._default)
+
+
+class Settings:
+    """The variables that the manager gives to workers, in lower case. Use the instance `settings`.
+
+    Reading an attribute raises SettingError if its variable is malformed, or is not set and has no default.
+    """
+
+    namespace = _Variable(str)
+    job_name = _Variable(str)
+    service_name = _Variable(str)
+    worker_name = _Variable(str)
+    lc_server = _Variable(str)
+
+    # Models and data
+    model_name = _Variable(str)
+    model_url = _Variable(str)
+    model_urls = _Variable(lambda text: text.split(";"))
+    base_model_url = _Variable(str)
+    pretrained_model_url = _Variable(str, "")
+    dataset_name = _Variable(str)
+    train_dataset_url = _Variable(str)
+    test_dataset_url = _Variable(str)
+    original_dataset_url = _Variable(str)
+    output_url = _Variable(str)
+    data_path_prefix = _Variable(str, "")
+
+    # Federated learning
+    participants_count = _Variable(int)
+    transmitter = _Variable(str)
+    agg_data_path = _Variable(str)
+    agg_bind_ip = _Variable(str)
+    agg_bind_port = _Variable(int)
+    agg_ip = _Variable(str)
+    agg_port = _Variable(int)
+
+    # Inference
+    big_model_bind_ip = _Variable(str)
+    big_model_bind_port = _Variable(int)
+    big_model_ip = _Variable(str)
+    big_model_port = _Variable(int)
+    hem_name = _Variable(str)
+    hem_parameters = _Variable(_parameters)
+    model_hot_update = _Variable(_boolean, False)
+    model_hot_update_config = _Variable(str)
+    model_poll_period_seconds = _Variable(int)
+
+    # Lifelong learning
+    kb_server = _Variable(str)
+    has_completed_initial_training = _Variable(_boolean)
+    cloud_kb_index = _Variable(str, "")
+
+    # Video
+    kafka_enabled = _Variable(_boolean, False)
+    edgemesh_url = _Variable(str)
+    userworker_url = _Variable(str)
+
+    def get(self, name: str, default: T) -> T:
+        """Return a variable of your own.
+
+        :param name: the variable, such as "EPOCHS".
+        :param default: the result if it is not set. Its type, which is str, int, float or bool, is that of the result.
+        :raises SettingError: if the value does not have that type.
+        """
+        parse: Callable[[str], Any] = _boolean if isinstance(default, bool) else type(default)
+        return _read(name, parse, default)
+
+
+settings = Settings()
+
+
+class _Report(NamedTuple):
+    request: Request
+    is_result: bool
+
+
+class Reporter:
+    """Sends reports to the local controller in order, from its own thread. Thread-safe; create it after any fork.
+
+    Reporting never blocks or raises: problems are logged. A report is retried until it is accepted or refused.
+    Progress replaces the progress that still waits, and only the newest 100 reports are kept.
+
+    :param kind: the kind of the worker's job or service, such as "FederatedLearningJob".
+    :param interval: the seconds between two attempts, and between two reports of progress.
+    """
+
+    def __init__(self, kind: str, *, interval: float = 1.0) -> None:
+        self._kind, self._interval = kind.lower(), interval
+        self._opener = build_opener(ProxyHandler({}))  # the local controller is never behind the node's proxy
+        self._changed = threading.Condition()
+        self._pending: list[_Report] = []  # a report stays here while it is being sent
+        self._closing = self._closed = self._lost_result = False
+        self._last_problem = ""
+        threading.Thread(target=self._run, name="sedna-reporter", daemon=True).start()
+        atexit.register(self.close)
+
+    def round(self, number: int, **metrics: float) -> None:
+        """Report the progress of federated training.
+
+        :param number: the round, from 1.
+        :param metrics: appear in the status of the Model, and beside the round in that of the job.
+        """
+        self._add("train", "running", {"currentRound": number}, [{"metrics": metrics}] if metrics else [])
+
+    def metrics(self, values: Mapping[str, object]) -> None:
+        """Report the progress of inference.
+
+        :param values: replace `status.metrics` of the service.
+        """
+        self._add("inference", "running", values, [])
+
+    def completed(self, stage: str, *models: Mapping[str, object]) -> None:
+        """Report the result of a stage of a learning job.
+
+        :param stage: "train", "eval" or "deploy".
+        :param models: each has a `format`, a `url` as this container sees it, and after an evaluation `metrics`.
+        """
+        self._add(stage, "completed", None, models)
+
+    def failed(self, stage: str) -> None:
+        """Report that a stage of a learning job has failed.
+
+        :param stage: "train", "eval" or "deploy".
+        """
+        self._add(stage, "failed", None, [])
+
+    def close(self, timeout: float | None = None) -> bool:
+        """Wait for the remaining reports, and stop. Returns False if a result was lost.
+
+        Runs when Python exits, but not after `os._exit` or a signal without a handler.
+
+        :param timeout: the seconds to wait. By default 60 if a result remains, else 5.
+        """
+        atexit.unregister(self.close)
+        with self._changed:
+            if timeout is None:
+                timeout = _RESULT_TIMEOUT if self._has_result() else _PROGRESS_TIMEOUT
+            self._closing = True
+            self._changed.notify_all()
+            self._changed.wait_for(lambda: not self._pending, timeout)
+            for report in list(self._pending):
+                self._drop(report, f"it was not delivered within {timeout:g} s")
+            self._closed = True
+            self._changed.notify_all()
+            return not self._lost_result
+
+    def _add(self, stage: str, status: str, info: object, models: Sequence[Mapping[str, object]]) -> None:
+        is_result = status != "running"
+        try:
+            report = _Report(_request(self._kind, stage, status, info, models), is_result)
+        except Exception as error:  # noqa: BLE001 - converting the caller's values can raise anything
+            self._note_loss(is_result, str(error))
+            return
+        with self._changed:
+            if self._closed:
+                self._note_loss(is_result, "the reporter is closed")
+                return
+            self._pending = [*(earlier for earlier in self._pending if earlier.is_result), report]
+            if len(self._pending) > _MAX_PENDING:
+                self._drop(self._pending[0], f"{_MAX_PENDING} newer reports are waiting")
+            self._changed.notify_all()
+
+    def _run(self) -> None:
+        while True:
+            with self._changed:
+                self._changed.wait_for(lambda: self._pending or self._closed)
+                if self._closed:
+                    return
+                report = self._pending[0]
+            try:
+                self._opener.open(report.request, timeout=_REQUEST_TIMEOUT).close()
+            except (OSError, HTTPException, ValueError) as error:
+                self._handle_failure(report, error)
+            else:
+                self._handle_success(report)
+
+    def _handle_success(self, report: _Report) -> None:
+        with self._changed:
+            self._last_problem = ""
+            self._remove(report)
+            # Let progress accumulate, so that a busy worker does not flood the manager.
+            self._changed.wait_for(lambda: self._closing or self._has_result(), self._interval)
+
+    def _handle_failure(self, report: _Report, error: Exception) -> None:
+        problem = f"{report.request.full_url}: {error}"
+        if isinstance(error, HTTPError):
+            error.close()
+        with self._changed:
+            if isinstance(error, HTTPError) and error.code < 500 and error.code not in (408, 429):
+                self._drop(report, problem)
+            else:
+                self._warn(f"could not send a report, retrying: {problem}")
+            self._changed.wait_for(lambda: self._closed, self._interval)
+
+    def _has_result(self) -> bool:
+        return any(report.is_result for report in self._pending)
+
+    def _remove(self, report: _Report) -> None:
+        self._pending = [other for other in self._pending if other is not report]
+        self._changed.notify_all()
+
+    def _drop(self, report: _Report, reason: str) -> None:
+        self._remove(report)
+        self._note_loss(report.is_result, reason)
+
+    def _note_loss(self, is_result: bool, reason: str) -> None:
+        with self._changed:
+            self._lost_result |= is_result
+            self._warn(f"dropped a {'result' if is_result else 'report of progress'}: {reason}")
+
+    def _warn(self, problem: str) -> None:
+        """Log a problem once, however often it repeats."""
+        if problem != self._last_problem:
+            _log.warning("%s", problem)
+        self._last_problem = problem
+
+
+def _request(kind: str, stage: str, status: str, info: object, models: Sequence[Mapping[str, object]]) -> Request:
+    message = {
+        "name": settings.worker_name,
+        "namespace": settings.namespace,
+        "ownerKind": kind,
+        "ownerName": settings.service_name if kind.endswith("service") else settings.job_name,
+        "kind": stage,
+        "status": status,
+        "ownerInfo": info,
+        "results": [{**model, "url": _on_node(str(model["url"]))} if "url" in model else model for model in models],
+    }
+    # The local controller refuses a whole report that contains NaN or Infinity, so they become null.
+    plain = json.loads(json.dumps(message, default=_plain), parse_constant=lambda _: None)
+    url = f"{settings.lc_server}/sedna/workers/{settings.worker_name}/info"
+    return Request(url, json.dumps(plain).encode(), {"Content-Type": "application/json"})
+
+
+def _on_node(url: str) -> str:
+    """Return where the node has a file of this container."""
+    prefix = settings.data_path_prefix
+    return url[len(prefix) :] if url.startswith(f"{prefix}/") else url
+
+
+def _plain(value: Any) -> object:
+    """Convert what `json` does not know: other mappings, and the numbers and arrays of NumPy and PyTorch."""
+    if isinstance(value, Mapping):
+        return dict(value)
+    if hasattr(value, "tolist"):
+        return value.tolist()
+    raise TypeError(f"expected a value that JSON can represent, got {value!r:.80}")
+
+
+class InferenceCounters:
+    """Counts what the edge worker of a JointInferenceService answers, in `status.metrics`. Thread-safe.
+
+    `inferenceNumber`, `hardExampleNumber` and their quotient `uploadCloudRatio` are Sedna's metrics, and
+    `cloudUnreachableNumber` is added. All start at 0 when the worker starts.
+
+    :param reporter: sends the counters. By default a new one.
+    """
+
+    def __init__(self, reporter: Reporter | None = None) -> None:
+        self._reporter = reporter or Reporter("JointInferenceService")
+        self._lock = threading.Lock()
+        self._examples = self._hard = self._cloud_unreachable = 0
+
+    def count(self, examples: int = 1, *, hard: int = 0, cloud_unreachable: int = 0) -> None:
+        """Add to the counters, and report them. For a single example, the keywords can be booleans.
+
+        :param examples: how many examples were answered.
+        :param hard: how many of those were meant for the cloud.
+        :param cloud_unreachable: how many of the hard ones the edge answered, because the cloud did not.
+        """
+        with self._lock:  # held while reporting, so that older totals never replace newer ones
+            self._examples += examples
+            self._hard += hard
+            self._cloud_unreachable += cloud_unreachable
+            totals = {
+                "inferenceNumber": self._examples,
+                "hardExampleNumber": self._hard,
+                "uploadCloudRatio": round(self._hard / max(self._examples, 1), 4),
+                "cloudUnreachableNumber": self._cloud_unreachable,
+            }
+            self._reporter.metrics(totals)
