@@ -1,5 +1,12 @@
 # The image for the Deployments and the DaemonSet in this folder. Build it in the root of the repository:
 #   docker build --file deploy/Dockerfile --tag pysedna:0.1.0 .
+# And the one that downloads models from a hub for workers:
+#   docker build --file deploy/Dockerfile --target hub --tag pysedna-hub:0.1.0 .
+
+# It runs as root, because the kubelet creates the directory of the cache for root.
+FROM python:3.13-slim AS hub
+RUN --mount=target=/src,rw python -m pip install --no-cache-dir --constraint /src/constraints.txt '/src[hub]'
+
 FROM python:3.13-slim AS build
 COPY . /src
 RUN python -m venv --without-pip /app

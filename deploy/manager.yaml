@@ -44,9 +44,12 @@ spec:
             - --edge-account=$(NAMESPACE):sedna-lc
             - --knowledge-base-server=http://sedna-kb.$(NAMESPACE):9020
             - --storage-initializer-image=$(STORAGE_INITIALIZER_IMAGE)
+            - --hub-image=$(HUB_IMAGE)
           env:
             - name: STORAGE_INITIALIZER_IMAGE
               value: kubeedge/sedna-storage-initializer
+            - name: HUB_IMAGE
+              value: pysedna-hub
             - name: POD
               valueFrom:
                 fieldRef:

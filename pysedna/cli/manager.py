@@ -89,6 +89,7 @@ def _accounts(context: click.Context, option: click.Parameter, values: tuple[str
     show_default="Sedna's",
     help="Image of the init container that downloads models and data for workers.",
 )
+@click.option("--hub-image", metavar="IMAGE", show_default="pysedna-hub", help="The same for hf:// URLs.")
 @click.option(
     "--allowed-host-path",
     "host_paths",
@@ -114,6 +115,7 @@ def command(
     local_controller_root: str | None,
     knowledge_base_server: str | None,
     storage_initializer_image: str | None,
+    hub_image: str | None,
     host_paths: "HostPaths",
     reserved_accounts: tuple[str, ...],
     **values: Any,
@@ -136,6 +138,7 @@ def command(
         "local_controller_root": local_controller_root,
         "knowledge_base_server": knowledge_base_server or None,
         "storage_initializer_image": storage_initializer_image or None,
+        "hub_image": hub_image or None,
     }
     if edge_layer.edge_account:  # a worker with this account could pose as its node
         reserved_accounts += (edge_layer.edge_account,)

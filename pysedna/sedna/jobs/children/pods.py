@@ -12,6 +12,7 @@ from typing import Any
 
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.environment import Variable, merge_variables
+from pysedna.sedna.jobs.children.hub_downloads import with_hub_settings
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.storage import Storage
 
@@ -47,7 +48,8 @@ def pod_template(
     if storage.volumes:
         spec["volumes"] = [*(spec.get("volumes") or ()), *storage.volumes]
     if storage.init_containers:
-        spec["initContainers"] = [*(spec.get("initContainers") or ()), *storage.init_containers]
+        downloads = [with_hub_settings(init, spec["containers"]) for init in storage.init_containers]
+        spec["initContainers"] = [*(spec.get("initContainers") or ()), *downloads]
     return {
         **template,
         "metadata": {"labels": {**(metadata.get("labels") or {}), **own_labels}, **kept},

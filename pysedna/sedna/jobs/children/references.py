@@ -17,12 +17,14 @@ from pysedna.sedna.api import Dataset, Model
 from pysedna.sedna.api.common import DATASET, MODEL
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs.children import problems
+from pysedna.sedna.jobs.children.hub_downloads import HubDownloads
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.storage import (
     INITIALIZER_IMAGE,
     Source,
     Storage,
     credential,
+    is_on_hub,
     needs_credential,
     storage,
 )
@@ -43,6 +45,7 @@ class ResolvedReferences:
     secrets: Mapping[str, Annotations] = field(default_factory=dict)
     host_paths: HostPaths = DEFAULT_HOST_PATHS
     initializer_image: str = INITIALIZER_IMAGE
+    hub_downloads: HubDownloads = field(default_factory=HubDownloads)
 
 
 def references(inputs: Iterable[Input]) -> list[tuple[GroupVersionKind, str]]:
@@ -101,7 +104,7 @@ def storage_of(inputs: Sequence[Input], found: ResolvedReferences) -> Storage | 
     sources = [_source(input_, found) for input_ in inputs]
     wrong = [source for source in sources if isinstance(source, Problem)]
     usable = [source for source in sources if not isinstance(source, Problem)]
-    return problems.combine(wrong) or storage(usable, found.host_paths, found.initializer_image)
+    return problems.combine(wrong) or storage(usable, found.host_paths, found.initializer_image, found.hub_downloads)
 
 
 def check_exist(inputs: Iterable[Input], found: ResolvedReferences) -> Problem | None:
@@ -129,10 +132,12 @@ def _source(input_: Input, found: ResolvedReferences) -> Source | Problem:
     if referenced is not None:
         url, secret = url or referenced.spec.url, secret or referenced.spec.credential_name
     source = Source(input_.variable, url, download=bool(input_.download), indirect=input_.download == "index")
-    if not secret or not needs_credential(url, indirect=source.indirect):
+    if not secret or not (is_on_hub(url) or needs_credential(url, indirect=source.indirect)):
         return source
     if secret not in found.secrets:
         return Problem(problems.SECRET_NOT_FOUND, f'Secret "{secret}" with the keys for {redact_url(url)} not found')
+    if is_on_hub(url):
+        return replace(source, token_secret=secret)
     opened = credential(secret, found.secrets[secret])
     if isinstance(opened, Problem):
         return opened

@@ -1,8 +1,8 @@
 """How a worker gets its models and data: host paths, downloads before it starts, and credentials.
 
 The meaning of URLs is upstream's. A URL without a scheme is a path of the node, mounted below `/home/data`. `s3`,
-`http` and `https` URLs are downloaded to `/downloads` by an init container, if asked for. All others are passed to
-the worker.
+`http` and `https` URLs are downloaded to `/downloads` by an init container, if asked for, and so are `hf` URLs,
+which upstream lacks. All others are passed to the worker.
 
 Some things are safer than upstream. Only allowed host paths are mounted. A worker gets the directory around a path, as
 upstream, unless that is not allowed (`/model`) or the path ends with a slash; then it gets the path itself. Names of
@@ -18,11 +18,13 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
-from urllib.parse import SplitResult, urlsplit
+from urllib.parse import SplitResult, quote, urlsplit
 
 from informers.redaction import redact_url
+from pysedna.sedna import hub
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs.children.environment import Variable, literal, secret_variable, variables
+from pysedna.sedna.jobs.children.hub_downloads import CACHE_MOUNT, HubDownloads
 from pysedna.sedna.jobs.children.problems import (
     CREDENTIAL_CLASH,
     HOST_PATH_FORBIDDEN,
@@ -40,6 +42,7 @@ INDIRECT_MARK = "@"
 ENDPOINT_ANNOTATION = "s3-endpoint"
 HTTPS_ANNOTATION = "s3-usehttps"
 _DOWNLOADABLE = ("s3", "http", "https")
+_DEFAULT_HUB = HubDownloads()
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,6 +66,7 @@ class Source:
     """What a worker reads or writes: the URL, and the variable that tells the worker the location.
 
     `download`: fetch it before the worker starts. `indirect`: the URL is an index file whose entries are fetched too.
+    `token_secret`: the Secret with the token for an `hf` URL.
     """
 
     variable: str
@@ -70,6 +74,7 @@ class Source:
     download: bool = False
     indirect: bool = False
     credential: Credential | None = None
+    token_secret: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,6 +98,7 @@ class _Location:
     host_path: str = ""
     is_directory: bool = False
     fetch: tuple[str, str] | None = None
+    from_hub: bool = False
 
 
 def credential(secret: str, annotations: Mapping[str, str]) -> Credential | Problem:
@@ -118,8 +124,16 @@ def needs_credential(url: str, *, indirect: bool = False) -> bool:
     return indirect or url.lower().startswith("s3://")
 
 
+def is_on_hub(url: str) -> bool:
+    """Whether this URL has the scheme of a Hugging Face hub."""
+    return url.lower().startswith("hf:")
+
+
 def storage(
-    sources: Sequence[Source], host_paths: HostPaths = DEFAULT_HOST_PATHS, image: str = INITIALIZER_IMAGE
+    sources: Sequence[Source],
+    host_paths: HostPaths = DEFAULT_HOST_PATHS,
+    image: str = INITIALIZER_IMAGE,
+    hub_downloads: HubDownloads = _DEFAULT_HUB,
 ) -> Storage | Problem:
     """What a pod needs for these sources, or what is wrong with one of them. `image`: of the init container."""
     places: list[tuple[Source, _Location]] = []
@@ -134,11 +148,15 @@ def storage(
     before = _credentials(source for source, place in places if place.fetch is not None)
     if isinstance(before, Problem):
         return before
-    return _assemble(places, inside, before, image)
+    return _assemble(places, inside, before, image, hub_downloads)
 
 
 def _assemble(
-    places: Sequence[tuple[Source, _Location]], inside: Sequence[Variable], before: Sequence[Variable], image: str
+    places: Sequence[tuple[Source, _Location]],
+    inside: Sequence[Variable],
+    before: Sequence[Variable],
+    image: str,
+    hub_downloads: HubDownloads,
 ) -> Storage:
     own = {place.host_path: place for source, place in places if place.host_path and not source.indirect}
     initial = {place.host_path: place for source, place in places if place.host_path and source.indirect}
@@ -152,22 +170,35 @@ def _assemble(
         environment += variables({"DATA_PATH_PREFIX": HOST_PREFIX})
     init_containers = []
     fetches = [place.fetch for _, place in places if place.fetch is not None]
-    if fetches:
+    from_hub = {place.path: source for source, place in places if place.from_hub}
+    if fetches or from_hub:
         volumes.insert(0, {"name": DOWNLOAD_VOLUME, "emptyDir": {}})
         mounts.insert(0, {"name": DOWNLOAD_VOLUME, "mountPath": DOWNLOADS, "readOnly": True})
-        init_containers.append(_initializer(image, fetches, before, [_host_mount(place) for place in initial.values()]))
+    if fetches:
+        initializer = _initializer(image, fetches, before)
+        init_containers.append(_downloader(initializer, [_host_mount(place) for place in initial.values()]))
+    if from_hub:
+        volumes.append(hub_downloads.volume())
+        mounts.append({**CACHE_MOUNT, "readOnly": True})
+    for index, (path, source) in enumerate(from_hub.items()):
+        container = hub_downloads.container(index, source.url, path, source.token_secret)
+        init_containers.append(_downloader(container, [CACHE_MOUNT]))
     return Storage(volumes, mounts, [*environment, *inside], init_containers)
 
 
-def _initializer(
-    image: str, fetches: Sequence[tuple[str, str]], keys: Sequence[Variable], mounts: Sequence[dict[str, Any]]
-) -> dict[str, Any]:
+def _initializer(image: str, fetches: Sequence[tuple[str, str]], keys: Sequence[Variable]) -> dict[str, Any]:
     return {
         "name": INITIALIZER,
         "image": image,
-        "imagePullPolicy": "IfNotPresent",
         "args": [literal(part) for fetch in fetches for part in fetch],
         "env": [*keys, *variables({"INDIRECT_URL_MARK": INDIRECT_MARK})],
+    }
+
+
+def _downloader(container: Mapping[str, Any], mounts: Sequence[dict[str, Any]]) -> dict[str, Any]:
+    return {
+        **container,
+        "imagePullPolicy": "IfNotPresent",
         "resources": {"limits": {"cpu": "1", "memory": "1Gi"}},
         "terminationMessagePolicy": "FallbackToLogsOnError",
         "volumeMounts": [{"name": DOWNLOAD_VOLUME, "mountPath": DOWNLOADS}, *mounts],
@@ -183,6 +214,8 @@ def _locate(source: Source, host_paths: HostPaths) -> _Location | Problem:
         return _invalid(source, "must not contain '..'")
     if not url.scheme:
         return _locate_on_host(source, host_paths)
+    if is_on_hub(source.url):
+        return _locate_on_hub(source)
     if url.scheme.lower() not in _DOWNLOADABLE:
         return _Location(source.url)
     if not url.netloc:
@@ -191,6 +224,15 @@ def _locate(source: Source, host_paths: HostPaths) -> _Location | Problem:
         return _Location(source.url)
     path = _download_path(url)
     return _Location(path, fetch=(source.url, _mark(source) + _directory(path)))
+
+
+def _locate_on_hub(source: Source) -> _Location | Problem:
+    if (model := hub.parse(source.url)) is None:
+        return _invalid(source, "expected hf://ORGANIZATION/NAME or hf://ORGANIZATION/NAME:REVISION")
+    if not source.download:
+        return _Location(source.url)
+    repository, revision = model
+    return _Location(f"{DOWNLOADS}/hf/{repository}/{quote(revision, safe='')}", from_hub=True)
 
 
 def _locate_on_host(source: Source, host_paths: HostPaths) -> _Location | Problem:

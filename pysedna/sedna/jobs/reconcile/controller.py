@@ -25,6 +25,7 @@ from pysedna.sedna.edge.claims import NullSink
 from pysedna.sedna.edge.objects import edge_object
 from pysedna.sedna.jobs.children import labels, problems
 from pysedna.sedna.jobs.children.checks import check_access
+from pysedna.sedna.jobs.children.hub_downloads import HubDownloads
 from pysedna.sedna.jobs.children.job import Job, read_job
 from pysedna.sedna.jobs.children.pod_state import may_run
 from pysedna.sedna.jobs.children.problems import Problem, combine
@@ -182,6 +183,8 @@ class JobReconciler(Generic[S]):
             options.host_paths,
             options.storage_initializer_image,
         )
+        cached_for = job.namespace if options.host_paths.allowed else None
+        found = replace(found, hub_downloads=HubDownloads(options.hub_image, cached_for))
         forbidden = check_access(job, workers, options.host_paths, options.reserved_accounts)
         invalid = forbidden or self._kind.check(job) or check(job, workloads)
         return JobSnapshot(job, workloads, found, self._observe(job, workers, now, context), now, invalid)

@@ -9,6 +9,7 @@ from typing import Generic, TypeVar
 from informers.kinds import GroupVersionKind
 from pysedna.sedna.api.common import API_VERSION, Base
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
+from pysedna.sedna.jobs.children.hub_downloads import HUB_IMAGE
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.storage import INITIALIZER_IMAGE
@@ -27,6 +28,7 @@ class JobOptions:
         of a container.
     :param knowledge_base_server: the address of the knowledge base of lifelong learning (KB_SERVER).
     :param storage_initializer_image: the image of the init container that downloads models and data.
+    :param hub_image: the same for `hf://` URLs.
     :param workers: how many jobs of the same kind are reconciled at the same time.
     :param host_paths: the paths of nodes that jobs may use.
     :param reserved_accounts: service accounts that workers may not use, as `NAMESPACE:NAME`, or `NAME` for any
@@ -37,6 +39,7 @@ class JobOptions:
     local_controller_root: str = "/rootfs"
     knowledge_base_server: str = "http://localhost:9020"
     storage_initializer_image: str = INITIALIZER_IMAGE
+    hub_image: str = HUB_IMAGE
     workers: int = 2
     host_paths: HostPaths = DEFAULT_HOST_PATHS
     reserved_accounts: tuple[str, ...] = ("pysedna-manager",)
