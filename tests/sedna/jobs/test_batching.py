@@ -15,7 +15,7 @@ from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
 from tests.sedna.jobs.federated_scene import FederatedScene
 
-AVAILABLE = {"status": {"observedGeneration": 1, "updatedReplicas": 1, "availableReplicas": 1}}
+AVAILABLE = {"status": world.rolled_out()}
 
 
 def react(manager: world.HandManager, *, after: float = 0.0) -> None:

@@ -129,7 +129,7 @@ def start_workers(client: FakeClient) -> None:
     for pod in filter(may_run, client.stored(*POD)):
         set_phase(client, pod.name, "Running")
     for deployment in client.stored(*DEPLOYMENT):
-        status = {"observedGeneration": deployment.generation, "updatedReplicas": 1, "availableReplicas": 1}
+        status = world.rolled_out(deployment.generation)
         client.resource(DEPLOYMENT).patch(deployment.key, {"status": status}, subresource="status")
 
 

@@ -18,16 +18,11 @@ from pysedna.sedna.jobs.reconcile import conditions as c
 from pysedna.sedna.jobs.reconcile import naming
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 from pysedna.sedna.jobs.reconcile.service_status import status
-from tests.sedna.jobs import make
+from tests.sedna.jobs import make, world
 
 NOW = "2026-01-02T03:04:05Z"
 PREFIX = "jointinferenceservice.sedna.io/"
-AVAILABLE = {
-    "observedGeneration": 1,
-    "updatedReplicas": 1,
-    "availableReplicas": 1,
-    "conditions": [{"type": "Progressing", "status": "True"}, {"type": "Available", "status": "True"}],
-}
+AVAILABLE = world.rolled_out()
 
 
 def wanted(manifest: Any = None, found: Any = None, options: JobOptions | None = None) -> Any:
@@ -260,7 +255,7 @@ def test_a_service_runs_when_both_deployments_are_available() -> None:
         {**AVAILABLE, "observedGeneration": 0},
         {**AVAILABLE, "availableReplicas": 0},
         {**AVAILABLE, "updatedReplicas": 0},
-        {**AVAILABLE, "conditions": list(reversed(AVAILABLE["conditions"]))},  # type: ignore[call-overload]
+        {**AVAILABLE, "conditions": list(reversed(AVAILABLE["conditions"]))},
     ],
 )
 def test_a_deployment_that_is_not_ready_yet_is_no_failure(unready: Any) -> None:
@@ -275,6 +270,18 @@ def test_a_deployment_that_is_not_ready_yet_is_no_failure(unready: Any) -> None:
     assert (change.fields["active"] == 2) == ready
     if not ready:
         assert said(change, "Running") == ("False", "WorkersUnavailable", "workers not available: edge")
+
+
+def test_a_service_does_not_run_while_only_the_old_pod_serves() -> None:
+    cloud, edge, _ = everything(wanted(), status=AVAILABLE)
+    change = state(make.live(cloud.to_dict(), status={**AVAILABLE, "replicas": 2}), edge)
+    assert (change.fields["active"], said(change, "Running")[0]) == (1, "False")
+    assert "old replicas have yet to be replaced" in said(change, "Running")[2]
+
+
+def test_a_service_never_runs_and_fails_at_once() -> None:
+    change = state(*everything(wanted(), status=AVAILABLE)[:2], pods=[crashing_pod(wanted(), "edge")])
+    assert (said(change, "Running")[0], said(change, "Failed")[0]) == ("False", "True")
 
 
 def test_a_deployment_of_the_old_spec_is_not_active() -> None:
@@ -344,10 +351,13 @@ def test_a_service_names_the_old_pod_and_the_node_that_its_worker_waits_for() ->
 
 
 @pytest.mark.parametrize(
-    ("type", "value", "reason"),
-    [("Progressing", "False", "ProgressDeadlineExceeded"), ("ReplicaFailure", "True", "FailedCreate")],
+    ("type", "value", "reason", "detail"),
+    [
+        ("Progressing", "False", "ProgressDeadlineExceeded", "progress deadline"),
+        ("ReplicaFailure", "True", "FailedCreate", "too long"),
+    ],
 )
-def test_a_stuck_rollout_is_a_failure_with_the_deployments_message(type: str, value: str, reason: str) -> None:
+def test_a_stuck_rollout_is_a_failure_that_says_why(type: str, value: str, reason: str, detail: str) -> None:
     cloud, edge, _ = everything(wanted(), status=AVAILABLE)
     stuck = edge.to_dict()
     stuck["status"] = {
@@ -356,7 +366,7 @@ def test_a_stuck_rollout_is_a_failure_with_the_deployments_message(type: str, va
     }
     change = state(cloud, make.live(stuck))
     assert said(change, "Failed")[1] == reason
-    assert "too long" in said(change, "Failed")[2]
+    assert detail in said(change, "Failed")[2]
 
 
 def test_metrics_and_conditions_of_others_are_not_touched() -> None:

@@ -216,6 +216,18 @@ def test_a_service_recovers_when_its_model_is_created_late() -> None:
     assert (scene.condition("Pending")["status"], scene.condition("Running")["status"]) == ("False", "True")
 
 
+def test_an_edited_model_rolls_out_the_worker_that_serves_it(running: Scene) -> None:
+    before = running.deployments()
+    running.cluster.patch(world.MODEL, "little", {"spec": {"url": "/models/v2.pb"}})
+    running.cluster.patch(world.MODEL, "big", {"metadata": {"labels": {"a": "b"}}})
+    running.work()
+    assert running.condition("Running")["status"] == "False"
+    running.settle()
+    assert "/home/data/models/v2.pb" in str(running.deployments()[EDGE]["spec"]["template"])
+    assert running.deployments()[CLOUD] == before[CLOUD]
+    assert running.condition("Running")["status"] == "True"
+
+
 def test_a_deleted_model_matters_only_when_a_worker_must_be_created(running: Scene) -> None:
     running.cluster.delete(world.MODEL, "little")
     running.settle()

@@ -262,6 +262,13 @@ def test_all_samples_are_new_when_the_dataset_moves_to_another_node(learning_sce
     scene.until(lambda: scene.rounds() == 2, 200)
 
 
+def test_an_edited_model_replaces_the_inference_worker(learning_scene: NewScene) -> None:
+    scene = running(learning_scene())
+    scene.until(lambda: "a-inference-0" in scene.pods())
+    scene.cluster.patch(world.MODEL, "model", {"spec": {"url": "/models/v2.pb"}})
+    scene.until(lambda: "/models/v2.pb" in str(scene.pods().get("a-inference-0")))
+
+
 def test_a_new_template_replaces_only_its_own_worker(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.until(lambda: scene.state() == "Train/Running")

@@ -58,6 +58,14 @@ DEFINITIONS = [accept_any_spec(definition) for definition in crds()]  # once, be
 Kind = tuple[str, str]
 
 
+def rolled_out(generation: int = 1) -> dict[str, Any]:
+    """The status of a Deployment with one replica whose rollout has finished."""
+    counts = dict.fromkeys(("replicas", "updatedReplicas", "readyReplicas", "availableReplicas"), 1)
+    progressing = {"type": "Progressing", "status": "True", "reason": "NewReplicaSetAvailable"}
+    conditions = [progressing, {"type": "Available", "status": "True"}]
+    return {"observedGeneration": generation, **counts, "conditions": conditions}
+
+
 class ImpatientClock(MonotonicClock):
     """Every wait is over at once, so a watch ends when it has given what there is."""
 
@@ -185,8 +193,9 @@ class Cluster:
             self.create({"apiVersion": "v1", "kind": "Pod", "metadata": pod_metadata, "spec": template["spec"]})
             self.set_phase(name, "Running")
             old.append(name)
-        status = {"observedGeneration": metadata["generation"], "updatedReplicas": 1, "availableReplicas": 1}
-        if deployment.get("status") != status:
+        status = rolled_out(metadata["generation"])
+        stored = deployment.get("status") or {}
+        if {**stored, "conditions": None} != {**status, "conditions": None}:  # the server adds times to them
             self.patch(DEPLOYMENT, metadata["name"], {"status": status}, subresource="status")
             old.append(name)
         return bool(old)

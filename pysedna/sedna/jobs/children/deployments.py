@@ -12,6 +12,7 @@ from typing import Any
 import msgspec
 
 from informers import Object
+from pysedna.controller import readiness
 from pysedna.sedna.api import HorizontalPodAutoscaling
 from pysedna.sedna.jobs.children import labels, names, problems
 from pysedna.sedna.jobs.children.job import Job
@@ -108,27 +109,17 @@ def replicas(live: Object) -> int:
 
 
 def is_available(live: Object) -> bool:
-    """Whether all replicas are up to date and available. A Deployment that is scaled to 0 is not available."""
-    status, wanted = live.get("status") or {}, replicas(live)
-    return bool(
-        wanted > 0
-        and status.get("observedGeneration", 0) >= live.generation
-        and status.get("updatedReplicas", 0) >= wanted
-        and status.get("availableReplicas", 0) >= wanted
-    )
+    """Whether all replicas are rolled out and available. A Deployment that is scaled to 0 is not available."""
+    return replicas(live) > 0 and readiness(live).ready
 
 
 def rollout_problem(live: Object) -> Problem | None:
-    """Why the rollout is stuck, in the words of the Deployment's conditions; None if it is not."""
-    status = live.get("status") or {}
-    if status.get("observedGeneration", 0) < live.generation:
-        return None
-    for condition in status.get("conditions") or ():
-        kind, value = condition.get("type"), condition.get("status")
-        if (kind, value) in (("ReplicaFailure", "True"), ("Progressing", "False")):
-            detail = condition.get("message") or f"{kind} is {value}"
-            return Problem(condition.get("reason") or kind, f"Deployment {live.name}: {detail}")
-    return None
+    """Why the rollout is stuck; None if it is not. Unlike `readiness`, a service also fails if its pods are refused."""
+    state = readiness(live)
+    message = f"Deployment {live.name}: {state.message}"
+    if state.state == "Failed":
+        return Problem("ProgressDeadlineExceeded", message)
+    return Problem("FailedCreate", message) if state.message.startswith("FailedCreate") else None
 
 
 def check_autoscaling(worker_type: str, scaling: HorizontalPodAutoscaling | None) -> Problem | None:

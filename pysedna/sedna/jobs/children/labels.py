@@ -7,8 +7,8 @@ Labels do not decide about ownership, the controller reference does. Pods with t
 still run for an earlier job of that name. They are waited for and never changed.
 
 The spec hash is taken from canonical JSON with defaults filled in: the order of fields, a null and a default that is
-written out make no difference. What is not in the spec (labels and status of the job, the URL of a Model or Dataset)
-does not count, so it replaces no worker.
+written out make no difference. Labels and status of the job do not count, so they replace no worker. For Models, see
+`pysedna.sedna.jobs.reconcile.inputs`.
 """
 
 from __future__ import annotations

@@ -34,6 +34,7 @@ from pysedna.sedna.jobs.children.worker import Worker, inputs_of
 from pysedna.sedna.jobs.children.workload import check, child_names, workloads_of
 from pysedna.sedna.jobs.reconcile import batching, naming
 from pysedna.sedna.jobs.reconcile.conditions import StatusChange, problem_fields, update_status
+from pysedna.sedna.jobs.reconcile.inputs import with_inputs
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 from pysedna.sedna.jobs.reconcile.lifecycle import Plan
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, edge_nodes, is_for
@@ -187,7 +188,7 @@ class JobReconciler(Generic[S]):
         found = replace(found, hub_downloads=HubDownloads(options.hub_image, cached_for))
         forbidden = check_access(job, workers, options.host_paths, options.reserved_accounts)
         invalid = forbidden or self._kind.check(job) or check(job, workloads)
-        return JobSnapshot(job, workloads, found, self._observe(job, workers, now, context), now, invalid)
+        return with_inputs(JobSnapshot(job, workloads, found, self._observe(job, workers, now, context), now, invalid))
 
     def _observe(self, job: Job[S], workers: Sequence[Worker], now: str, context: Context) -> Observed:
         key, is_service = job.object.key, self._lifecycle.workload_kind == DEPLOYMENT

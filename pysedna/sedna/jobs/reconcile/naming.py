@@ -1,8 +1,8 @@
 """Which children a reconcile names. Pure.
 
 A manifest is named for a child that is to be created, and the stored child for one that stays. A child that is not
-named is deleted. Running workers are never compared with their manifests, which also depend on Models and on the
-release of the manager: only their spec hash counts.
+named is deleted. Running workers are never compared with their manifests, which also depend on the release of the
+manager: only their spec hash counts.
 """
 
 from __future__ import annotations

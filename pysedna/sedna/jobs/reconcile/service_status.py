@@ -1,8 +1,8 @@
 """The status of a service, computed from its Deployments and their pods. Pure.
 
-A worker is active when its Deployment has the template of the current spec and all its pods are available. It has
-failed when it cannot run without help: a crash loop, an image that cannot be pulled, a rollout that is stuck. Neither
-is final: the status recovers when the workers do.
+A worker is active when its Deployment has the template of the current spec and has finished its rollout. It has
+failed when it cannot run without help: a crash loop, an image that cannot be pulled, a rollout that is stuck. It is
+never both, and neither is final: the status recovers when the workers do.
 """
 
 from __future__ import annotations
@@ -13,6 +13,7 @@ from typing import Any
 
 from informers import Object
 from informers.kinds import DEPLOYMENT, POD
+from pysedna.controller import readiness
 from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import (
@@ -94,7 +95,7 @@ def _state(job: Job[Any], workload: Workload, observed: Observed) -> _State:
     stuck = deployments.rollout_problem(found)
     if stuck is not None:
         blockers.append(stuck)
-    active = digest == workload.spec_hash and deployments.is_available(found)
+    active = digest == workload.spec_hash and deployments.is_available(found) and not blockers
     return _State(worker, active, _waits(found, pods), combine(blockers))
 
 
@@ -111,6 +112,8 @@ def _waits(found: Object, pods: Sequence[Object]) -> list[str]:
     waits = [detail for pod in pods if (detail := pending_message(pod))]
     if found.deletion_timestamp is not None or deployments.is_recreated(found):
         waits += [lingering_message(pod) for pod in pods if pod_state(pod) is PodState.STOPPING and may_run(pod)]
+    if not waits and (found.get("status") or {}).get("replicas", 0) > deployments.replicas(found):
+        waits.append(f"Deployment {found.name}: {readiness(found).message}")
     return waits
 
 
