@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 import io
-import os
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import numpy as np
 from network import Array, Network
+from sedna_worker import settings
 
-TRAINERS, ROUNDS = int(os.environ["PARTICIPANTS_COUNT"]), int(os.environ.get("ROUNDS", "20"))
-FOLDER = os.environ["MODEL_URL"]
+TRAINERS, ROUNDS = settings.participants_count, settings.get("ROUNDS", 20)
+FOLDER = settings.model_url
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -64,7 +64,7 @@ average, finished_rounds = Network().weights, 0
 updates: dict[str, list[Array]] = {}
 informed: set[str] = set()  # the trainers that know that the training is over
 changed = threading.Condition()
-server = ThreadingHTTPServer((os.environ["AGG_BIND_IP"], int(os.environ["AGG_BIND_PORT"])), Handler)
+server = ThreadingHTTPServer((settings.agg_bind_ip, settings.agg_bind_port), Handler)
 threading.Thread(target=server.serve_forever, daemon=True).start()
 with changed:
     changed.wait_for(lambda: len(informed) == TRAINERS)

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-import json
-import os
-from urllib.request import Request, urlopen
-
 import numpy as np
 from flwr.app import ArrayRecord, Context, Message, MetricRecord, RecordDict
 from flwr.clientapp import ClientApp
 from network import Network
+from sedna_worker import Reporter, settings
 
 app = ClientApp()
 
@@ -18,7 +15,7 @@ app = ClientApp()
 def train(message: Message, context: Context) -> Message:
     """Train the common model on the data of this node."""
     network = Network(message.content["arrays"].to_numpy_ndarrays())
-    with np.load(os.environ["TRAIN_DATASET_URL"]) as data:
+    with np.load(settings.train_dataset_url) as data:
         x, y = data["x"], data["y"]
     network.train(x, y, epochs=int(context.run_config["epochs"]))
     reply = {"arrays": ArrayRecord(network.weights), "metrics": MetricRecord({"num-examples": len(y)})}
@@ -29,29 +26,11 @@ def train(message: Message, context: Context) -> Message:
 def evaluate(message: Message, context: Context) -> Message:
     """Measure the accuracy of the common model at the end of a round."""
     network = Network(message.content["arrays"].to_numpy_ndarrays())
-    with np.load(f"{os.environ['MODEL_URL']}/test.npz") as data:
+    with np.load(f"{settings.model_url}/test.npz") as data:
         x, y = data["x"], data["y"]
     accuracy = network.accuracy(x, y)
-    report(message.content["config"]["server-round"], accuracy)
+    reporter = Reporter("FederatedLearningJob")
+    reporter.round(message.content["config"]["server-round"], accuracy=round(accuracy, 2))
+    reporter.close()  # Flower starts a process per message, and may end it abruptly
     metrics = MetricRecord({"accuracy": accuracy, "num-examples": len(y)})
     return Message(RecordDict({"metrics": metrics}), reply_to=message)
-
-
-def report(number: int, accuracy: float) -> None:
-    """Tell the local controller the round and the accuracy. They appear in the status of the job."""
-    name = os.environ["WORKER_NAME"]
-    body = {
-        "name": name,
-        "namespace": os.environ["NAMESPACE"],
-        "ownerKind": "federatedlearningjob",
-        "ownerName": os.environ["JOB_NAME"],
-        "kind": "train",
-        "status": "running",
-        "ownerInfo": {"currentRound": number},
-        "results": [{"metrics": {"accuracy": round(accuracy, 2)}}],
-    }
-    url = f"{os.environ['LC_SERVER']}/sedna/workers/{name}/info"
-    try:
-        urlopen(Request(url, json.dumps(body).encode(), {"Content-Type": "application/json"}), timeout=10).close()
-    except OSError as error:
-        print(f"the local controller does not answer: {error}", flush=True)

@@ -2,24 +2,23 @@
 
 from __future__ import annotations
 
-import os
-
 import numpy as np
 from flwr.app import ArrayRecord, Context
 from flwr.serverapp import Grid, ServerApp
 from flwr.serverapp.strategy import FedAvg
 from network import Network
+from sedna_worker import settings
 
 app = ServerApp()
 
 
 @app.main()
 def main(grid: Grid, context: Context) -> None:
-    trainers, rounds = int(os.environ["PARTICIPANTS_COUNT"]), int(context.run_config["rounds"])
+    trainers, rounds = settings.participants_count, int(context.run_config["rounds"])
     strategy = FedAvg(min_train_nodes=trainers, min_evaluate_nodes=trainers, min_available_nodes=trainers)
     result = strategy.start(grid, ArrayRecord(Network().weights), num_rounds=rounds)
     if not result.arrays:  # FedAvg continues when trainers fail, even if all of them do
         raise RuntimeError("no trainer has returned weights: see the logs of the trainers")
-    path = f"{os.environ['MODEL_URL']}/model.npz"
+    path = f"{settings.model_url}/model.npz"
     np.savez(path, *result.arrays.to_numpy_ndarrays())
     print(f"saved {path}", flush=True)

@@ -11,13 +11,15 @@ import tempfile
 import time
 from pathlib import Path
 
-HOST, PORT = os.environ["AGG_BIND_IP"], os.environ["AGG_BIND_PORT"]
+from sedna_worker import settings
+
+HOST, PORT = settings.agg_bind_ip, settings.agg_bind_port
 
 
 def is_listening() -> bool:
     """Whether the SuperLink accepts connections."""
     try:
-        socket.create_connection((HOST, int(PORT))).close()
+        socket.create_connection((HOST, PORT)).close()
     except OSError:
         return False
     return True
@@ -25,7 +27,7 @@ def is_listening() -> bool:
 
 home = os.environ["FLWR_HOME"] = tempfile.mkdtemp(dir=Path.cwd())
 Path(home, "config.toml").write_text(f'[superlink.job]\naddress = "{HOST}:{PORT}"\ninsecure = true\n')
-options = ["--insecure", "--disable-runtime-dependency-installation", "--host", HOST, "--port", PORT]
+options = ["--insecure", "--disable-runtime-dependency-installation", "--host", HOST, "--port", str(PORT)]
 superlink = subprocess.Popen(["flower-superlink", *options])
 try:
     while not is_listening():

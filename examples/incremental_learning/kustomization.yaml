@@ -4,6 +4,6 @@ kind: Kustomization
 resources: [job.yaml]
 configMapGenerator:
   - name: overheating-worker
-    files: [worker.py]
+    files: [worker.py, sedna_worker.py]
     options:
       disableNameSuffixHash: true

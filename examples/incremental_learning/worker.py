@@ -3,17 +3,16 @@
 A sample is a line with a temperature and 1 if the machine has overheated, else 0. A model is a file with the limit.
 """
 
-import json
-import os
 import random
 import signal
 import sys
 import time
 from pathlib import Path
-from typing import Any
-from urllib.request import Request, urlopen
+
+from sedna_worker import Reporter, settings
 
 Samples = list[tuple[float, bool]]
+reporter = Reporter("IncrementalLearningJob")
 
 
 def read_samples(path: str) -> Samples:
@@ -29,41 +28,26 @@ def accuracy(limit: float, samples: Samples) -> float:
     return sum((temperature > limit) == overheated for temperature, overheated in samples) / len(samples)
 
 
-def described(path: str) -> dict[str, Any]:
-    """A model as the local controller expects it: with its path on the node, not in this container."""
-    return {"format": "txt", "url": path.removeprefix(os.environ["DATA_PATH_PREFIX"])}
-
-
-def report(stage: str, models: list[dict[str, Any]]) -> None:
-    """Hand the result to the local controller. If that fails, the container exits and is restarted."""
-    name = os.environ["WORKER_NAME"]
-    job = {"namespace": os.environ["NAMESPACE"], "ownerName": os.environ["JOB_NAME"]}
-    result = {"name": name, "ownerKind": "incrementallearningjob", "kind": stage, "status": "completed"}
-    body = json.dumps({**job, **result, "results": models}).encode()
-    url = f"{os.environ['LC_SERVER']}/sedna/workers/{name}/info"
-    urlopen(Request(url, body, {"Content-Type": "application/json"}), timeout=30).close()
-    print(json.dumps(models))
-
-
 def train() -> None:
-    samples = read_samples(os.environ["TRAIN_DATASET_URL"])
-    candidates = [read_limit(os.environ["BASE_MODEL_URL"]), *(temperature for temperature, _ in samples)]
+    samples = read_samples(settings.train_dataset_url)
+    candidates = [read_limit(settings.base_model_url), *(temperature for temperature, _ in samples)]
     best = max(candidates, key=lambda limit: accuracy(limit, samples))
-    model = Path(os.environ["MODEL_URL"], "limit.txt")
+    model = Path(settings.model_url, "limit.txt")
     model.parent.mkdir(exist_ok=True)
     model.write_text(f"{best:8.2f}\n")  # always the same size: a deployment does not truncate the old file
-    report("train", [described(str(model))])
+    reporter.completed("train", {"format": "txt", "url": model})
 
 
 def evaluate() -> None:
-    samples = read_samples(os.environ["TEST_DATASET_URL"])
-    scores = [(path, accuracy(read_limit(path), samples)) for path in os.environ["MODEL_URLS"].split(";")]
-    report("eval", [described(path) | {"metrics": {"accuracy": [score]}} for path, score in scores])
+    samples = read_samples(settings.test_dataset_url)
+    scores = [(path, accuracy(read_limit(path), samples)) for path in settings.model_urls]
+    models = [{"format": "txt", "url": path, "metrics": {"accuracy": [score]}} for path, score in scores]
+    reporter.completed("eval", *models)
 
 
 def infer() -> None:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())
-    limit = read_limit(os.environ["MODEL_URL"])
+    limit = read_limit(settings.model_url)
     while True:
         temperature = random.uniform(40, 100)  # read your sensor here
         print(f"limit {limit:g}: {temperature:.0f} is {'too hot' if temperature > limit else 'fine'}", flush=True)
@@ -72,3 +56,4 @@ def infer() -> None:
 
 if __name__ == "__main__":
     {"train": train, "eval": evaluate, "infer": infer}[sys.argv[1]]()
+    sys.exit(0 if reporter.close() else 1)  # if the result is lost, the container is restarted

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import json
-import os
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from model import probabilities
+from sedna_worker import settings
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -22,6 +22,6 @@ class Handler(BaseHTTPRequestHandler):
         """Log no requests."""
 
 
-address = os.environ["BIG_MODEL_BIND_IP"], int(os.environ["BIG_MODEL_BIND_PORT"])
+address = settings.big_model_bind_ip, settings.big_model_bind_port
 print(f"the big model answers at {address}", flush=True)
 ThreadingHTTPServer(address, Handler).serve_forever()

@@ -3,19 +3,15 @@
 from __future__ import annotations
 
 import json
-import os
 from http.server import BaseHTTPRequestHandler, HTTPServer
-from typing import Any
 from urllib.request import Request, urlopen
 
 from model import probabilities
+from sedna_worker import InferenceCounters, settings
 
-JOB, NAME = os.environ["JOB_NAME"], os.environ["WORKER_NAME"]
-BIG_MODEL = f"http://{os.environ['BIG_MODEL_IP']}:{os.environ['BIG_MODEL_PORT']}/{JOB}/predict"
-THRESHOLD = {parameter["key"]: float(parameter["value"]) for parameter in json.loads(os.environ["HEM_PARAMETERS"])}[
-    "threshold"
-]
-counters = {"inferenceNumber": 0, "hardExampleNumber": 0}
+BIG_MODEL = f"http://{settings.big_model_ip}:{settings.big_model_port}/{settings.service_name}/predict"
+THRESHOLD = float(settings.hem_parameters["threshold"])
+counters = InferenceCounters()
 
 
 def classify(examples: list[list[float]]) -> list[int]:
@@ -23,31 +19,22 @@ def classify(examples: list[list[float]]) -> list[int]:
     sure = probabilities(examples)
     kinds: list[int] = sure.argmax(1).tolist()
     hard = [index for index, most in enumerate(sure.max(1)) if most < THRESHOLD]
-    if hard:
-        answer = post(BIG_MODEL, {"data": [examples[index] for index in hard]})
-        for index, kind in zip(hard, answer["result"] if answer else [], strict=bool(answer)):
-            kinds[index] = kind
-    counters["inferenceNumber"] += len(examples)
-    counters["hardExampleNumber"] += len(hard)
+    answers = ask_big_model([examples[index] for index in hard]) if hard else []
+    for index, kind in zip(hard, answers, strict=bool(answers)):
+        kinds[index] = kind
+    counters.count(len(examples), hard=len(hard), cloud_unreachable=len(hard) - len(answers))
     return kinds
 
 
-def report() -> None:
-    """Tell the local controller the counters. They appear in the status of the service."""
-    owner = {"namespace": os.environ["NAMESPACE"], "ownerKind": "jointinferenceservice", "ownerName": JOB}
-    progress = {"name": NAME, "kind": "inference", "status": "running", "ownerInfo": counters}
-    post(f"{os.environ['LC_SERVER']}/sedna/workers/{NAME}/info", owner | progress)
-
-
-def post(url: str, message: dict[str, Any]) -> Any:
-    """Return the answer, or None if there is none: then the small model decides alone."""
-    request = Request(url, json.dumps(message).encode(), {"Content-Type": "application/json"})
+def ask_big_model(examples: list[list[float]]) -> list[int]:
+    """The kind of each example. Empty if the cloud does not answer: then the small model decides alone."""
+    request = Request(BIG_MODEL, json.dumps({"data": examples}).encode(), {"Content-Type": "application/json"})
     try:
         with urlopen(request, timeout=2) as response:
-            return json.load(response)
+            return list(json.load(response)["result"])
     except OSError as error:
-        print(f"{url} does not answer: {error}", flush=True)
-        return None
+        print(f"{BIG_MODEL} does not answer: {error}", flush=True)
+        return []
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -59,7 +46,6 @@ class Handler(BaseHTTPRequestHandler):
         self.send_response(200)
         self.end_headers()
         self.wfile.write(json.dumps({"result": kinds}).encode())
-        report()
 
     def log_request(self, *_: object) -> None:
         """Log no requests."""

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import os
 from typing import Any
 
 import numpy as np
+from sedna_worker import settings
 
-with np.load(f"{os.environ['MODEL_URL']}/model.npz") as data:
+with np.load(f"{settings.model_url}/model.npz") as data:
     inner, inner_bias, outer, outer_bias = (data[name] for name in data.files)
 
 

@@ -177,7 +177,9 @@ def _build_base_images(folder: Path) -> None:
 def _write_disk(folder: Path, programs: Path) -> None:
     node = CACHE / "node"
     _buildah(*_BUILD, "--tag=pysedna:0.1.0", f"--file={ROOT / 'deploy/Dockerfile'}", ROOT)
-    _build_image("worker:1", ROOT / "examples/federated_learning", "FROM numpy:1", "COPY . /example")
+    with tempfile.TemporaryDirectory() as example:  # COPY does not follow the link sedna_worker.py
+        shutil.copytree(ROOT / "examples/federated_learning", Path(example, "files"))
+        _build_image("worker:1", Path(example), "FROM numpy:1", "COPY files /example")
     _build_image("hog:1", GUEST, "FROM python:3.13-slim", "COPY hog.pl /", 'CMD ["perl", "/hog.pl"]')
     _build_local_controller()
     with tempfile.TemporaryDirectory() as projects:

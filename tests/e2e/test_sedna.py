@@ -83,7 +83,8 @@ def job_status(node: Node, name: str) -> dict[str, Any]:
 def test_the_incremental_example_deploys_a_better_model_through_the_local_controller(node: Node) -> None:
     node.guest(documented("sedna/kubeedge.md", "samples.txt"))
     node.wait("node/cloud --for condition=MemoryPressure=False")  # the workers are BestEffort
-    node.host(f"kubectl kustomize '{ROOT}/examples/incremental_learning' | sed s/edge-1/cloud/ | kubectl apply -f -")
+    kustomize = "kubectl kustomize --load-restrictor LoadRestrictionsNone"
+    node.host(f"{kustomize} '{ROOT}/examples/incremental_learning' | sed s/edge-1/cloud/ | kubectl apply -f -")
     until(lambda: "limit 70:" in node.host("kubectl logs overheating-inference-0 || true"), "the new model is in use")
     assert node.guest("cat /data/overheating/deployed.txt").strip() == "70.00"
     node.wait("model/deployed-limit --for 'jsonpath={.status.metrics[0].key}=accuracy'")

@@ -138,5 +138,5 @@ def _ready_pod(seen: History, type: str) -> Object | None:
 def _counters(seen: History) -> dict[str, int] | None:
     """The counters of the service, as soon as they include all questions."""
     metrics = seen.status("JointInferenceService", SERVICE).get("metrics", ())
-    counters = {metric["key"]: int(metric["value"]) for metric in metrics}
+    counters = {metric["key"]: int(metric["value"]) for metric in metrics if metric["key"].endswith("Number")}
     return counters if counters.get("inferenceNumber") == QUESTIONS else None
