@@ -5,7 +5,7 @@
 
 # It runs as root, because the kubelet creates the directory of the cache for root.
 FROM python:3.13-slim AS hub
-RUN --mount=target=/src,rw python -m pip install --no-cache-dir --constraint /src/constraints.txt '/src[hub]'
+RUN --mount=type=bind,target=/src,rw python -m pip install --no-cache-dir --constraint /src/constraints.txt '/src[hub]'
 
 FROM python:3.13-slim AS build
 COPY . /src

@@ -14,6 +14,7 @@ import os
 import re
 import sys
 from pathlib import Path
+from typing import Any
 
 from informers.extras import needs_extra
 from informers.redaction import redact_url
@@ -58,7 +59,7 @@ def download(repository: str, revision: str, cache: Path, token: str) -> Path | 
             with FileLock(cache / "lock"):
                 for partial in cache.rglob("*.incomplete"):  # of a download that was killed
                     partial.unlink()
-                files = hub.snapshot_download(repository, revision=commit, cache_dir=cache)
+                files = hub.snapshot_download(repository, revision=commit, cache_dir=cache, tqdm_class=_progress())
                 _link(complete, Path(files).relative_to(cache))
     except Exception as error:  # noqa: BLE001 - a broken link raises errors of many kinds
         text = f"{type(error).__name__}: {error}"
@@ -84,6 +85,21 @@ def main(url: str, cache: str, link: str) -> int:
     _link(Path(link), files)
     print(f"{url} is ready, at commit {files.name}")
     return 0
+
+
+def _progress() -> Any:
+    """Return a class of progress bars that writes lines, because the log of a container is not a terminal."""
+    from tqdm import tqdm
+
+    class Lines(tqdm):  # type: ignore[misc]
+        def __init__(self, *args: Any, **options: Any) -> None:
+            super().__init__(*args, **{**options, "mininterval": 2, "leave": False})
+
+        def display(self, msg: str | None = None, pos: int | None = None) -> None:
+            if self.desc.startswith("Downloading") and self.n:  # the other bars count files and writes to the disk
+                print(f"downloaded {self.n / 1e6:.0f} of {self.total / 1e6:.0f} MB", flush=True)
+
+    return Lines
 
 
 def _link(link: Path, target: Path) -> None:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Mapping
 
 from informers import Client, ForbiddenError, InvalidNameError, NotFoundError, Object, ObjectKey
 from pysedna.controller import EventRecorder
+from pysedna.sedna import hub
 from pysedna.sedna.edge.claims import EdgeSink
 from pysedna.sedna.edge.errors import InsecureConnection, InvalidCredential
 from pysedna.sedna.edge.objects import EdgeObject, Key
@@ -16,12 +17,12 @@ _SENT = (*_NEEDED, "s3-usehttps")
 
 
 def credential_of(obj: Object, client: Client) -> dict[str, str] | None:
-    """Return the S3 settings in the Secret that an object names; None if it names none.
+    """Return the S3 settings in the Secret that an object names; None if it names none, or the token for a hub.
 
     Raises NotFoundError, InvalidNameError, and InvalidCredential for a Secret that would make a local controller crash.
     """
     name = obj["spec"].get("credentialName")
-    if not name:
+    if not name or hub.parse(obj["spec"].get("url", "")):
         return None
     secret = client.resource("v1", "Secret").get(ObjectKey(obj.namespace, name))
     data = {key: base64.b64decode(value).decode(errors="replace") for key, value in (secret.get("data") or {}).items()}
