@@ -79,6 +79,9 @@ def main(url: str, cache: str, link: str) -> int:
     if not os.access(cache, os.W_OK):
         print(f"user {os.getuid()} cannot write to the cache of the node; downloading for this pod only", flush=True)
         cache = f"{link}.cache"
+    for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"):  # these come from the worker, whose files may not exist here
+        if not Path(os.environ.get(name, "")).exists():
+            del os.environ[name]
     files = download(*model, Path(cache), os.environ.get(TOKEN, "").strip())
     if isinstance(files, Failure):
         return files

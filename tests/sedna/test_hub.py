@@ -76,6 +76,13 @@ def test_a_new_pod_follows_a_branch_and_running_pods_keep_their_files(hub: FakeH
     assert hub.downloads.count("config.json") == 1
 
 
+def test_certificates_that_only_the_worker_has_are_ignored(
+    hub: FakeHub, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "missing.pem"))
+    assert start(tmp_path) == b"one"
+
+
 def test_pods_that_start_together_share_one_download(hub: FakeHub, tmp_path: Path) -> None:
     with ThreadPoolExecutor() as pool:
         assert list(pool.map(lambda pod: start(tmp_path, pod=pod), "abc")) == [b"one"] * 3
@@ -169,11 +176,19 @@ def pod_of_job(host_paths: HostPaths = DEFAULT_HOST_PATHS, **container: Any) -> 
 
 
 def test_only_the_download_gets_the_token_and_writes_to_the_cache_of_the_namespace() -> None:
-    names = ("HF_ENDPOINT", "HF_HUB_ETAG_TIMEOUT", "https_proxy", "HF_HUB_OFFLINE", "HF_TOKEN", "OTHER")
+    names = (
+        "HF_ENDPOINT",
+        "HF_HUB_ETAG_TIMEOUT",
+        "https_proxy",
+        "SSL_CERT_FILE",
+        "HF_HUB_OFFLINE",
+        "HF_TOKEN",
+        "OTHER",
+    )
     spec = pod_of_job(env=[{"name": name, "value": "1"} for name in names])["spec"]
     (download,), (worker,) = spec["initContainers"], spec["containers"]
     assert download["image"] == "hub:1"
-    assert [variable["name"] for variable in download["env"]] == [*names[:3], "HF_TOKEN"]
+    assert [variable["name"] for variable in download["env"]] == [*names[:4], "HF_TOKEN"]
     assert download["env"][-1]["valueFrom"] == {"secretKeyRef": {"name": "chat", "key": "HF_TOKEN"}}
     assert "secretKeyRef" not in str(worker)
     assert {"name": "MODEL_URL", "value": "/downloads/hf/org/model/v1"} in worker["env"]

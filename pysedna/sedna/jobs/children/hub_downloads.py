@@ -21,7 +21,7 @@ NODE_CACHES = "/var/lib/pysedna/hub"
 CACHE_MOUNT = {"name": "sedna-hub-cache", "mountPath": "/hub-cache"}
 _CONTAINER = "hub-download-"
 # HF_HUB_OFFLINE is meant for the worker, which has its model already.
-_SETTINGS = re.compile(r"HF_ENDPOINT|HF_HUB_(?!OFFLINE)\w+|HF_XET_\w+|(?i:(https?|no)_proxy)")
+_SETTINGS = re.compile(r"HF_ENDPOINT|HF_HUB_(?!OFFLINE)\w+|HF_XET_\w+|SSL_CERT_(FILE|DIR)|(?i:(https?|no)_proxy)")
 _FAILURES = {
     Failure.NOT_FOUND: (MODEL_NOT_FOUND, "the hub has no such model or revision, or it is private and needs a token"),
     Failure.REFUSED: (TOKEN_REFUSED, f"the hub refuses access; check {TOKEN} in the Secret that credentialName names"),
