@@ -30,7 +30,10 @@ _ADVICE = {
     "HostPathForbidden": "Use another path of the node, or add this one to the manager's --allowed-host-path.",
     "ServiceAccountForbidden": "Set another serviceAccountName in the job's template.",
     "CredentialClash": "Use one Secret for all inputs of a worker.",
+    "InputsChanged": "The workers keep the inputs with which they started. Let them finish, or create the job again.",
+    "AwayFromDataset": "Correct the node in the job's template or in the Dataset, unless both nodes have the file.",
 }
+_PROBLEMS = ("Pending", "InputsChanged", "AwayFromDataset")  # types of conditions
 _SPEC = ("InvalidSpec", "NoTrainingWorkers", "NameTooLong", "InvalidName", "PortClash")
 _WORKER_PROBLEMS = {
     "CrashLoopBackOff": ("keeps crashing", "Read the log of the last run to see why it ended."),
@@ -48,7 +51,7 @@ def causes(job: Job, nodes: Mapping[str, Node], now: float) -> list[Finding]:
     if job.paused:  # its conditions are out of date, but the state of its pods is not
         return [_pause(job), *(finding for worker in job.workers for finding in _worker(job, worker, nodes, now))]
     found = [
-        finding for condition in job.conditions if condition.type == "Pending" for finding in _condition(job, condition)
+        finding for condition in job.conditions if condition.type in _PROBLEMS for finding in _condition(job, condition)
     ]
     found += [finding for worker in job.workers for finding in _worker(job, worker, nodes, now)]
     if not found:  # the condition Failed of a service mostly repeats what its pods say

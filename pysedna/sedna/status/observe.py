@@ -25,6 +25,7 @@ from pysedna.sedna.edge.disconnections import disconnected_nodes
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.pod_state import PodState, node_name, pending_message, pod_problem, pod_state, restarts
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
+from pysedna.sedna.jobs.learning.lifecycle import WAITS
 from pysedna.sedna.status.snapshot import (
     TERMINATING,
     Condition,
@@ -258,7 +259,7 @@ def _stage(last: Mapping[str, Any], workers: Sequence[Worker]) -> tuple[State, C
     Its reason says what the job waits for. That is a problem of the job, unless a worker has it.
     """
     condition = _condition(last)
-    known = {"", "WorkersStarting", "WaitingForResult", *(worker.reason for worker in workers)}
+    known = {"", "WorkersStarting", "WaitingForResult", *WAITS, *(worker.reason for worker in workers)}
     if last["type"] != stages.FAILED and condition.reason not in known:
         return "starting", replace(condition, type="Pending")
     return "starting" if last["type"] in (stages.READY, stages.STARTING) else "running", condition

@@ -142,7 +142,8 @@ def model(name: str, url: str = "/models/m.pb", **spec: Any) -> dict[str, Any]:
     }
 
 
-def dataset(name: str, url: str = "/data/d.csv", node: str = "edge-0", **spec: Any) -> dict[str, Any]:
+def dataset(name: str, url: str = "/data/d.csv", node: str = "", **spec: Any) -> dict[str, Any]:
+    node = node or (name.replace("data", "edge") if name.startswith("data-") else "edge-0")  # that of its trainer
     return {
         "apiVersion": "sedna.io/v1alpha1",
         "kind": "Dataset",

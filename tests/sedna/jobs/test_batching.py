@@ -97,7 +97,7 @@ def test_urgent_changes_are_not_batched_while_workers_start(starting: FederatedS
 
 def test_the_binding_of_a_trainer_is_reconciled_without_batching(scene: FederatedScene) -> None:
     manifest = make.federated_manifest()
-    manifest["spec"]["trainingWorkers"][0]["template"] = make.template()
+    manifest["spec"]["trainingWorkers"][0]["template"] = make.template(nodeSelector={"site": "a"})
     scene.cluster.create({**manifest, "metadata": {"name": "defects", "namespace": "ns"}})
     react(scene.manager)
     scene.cluster.bind("defects-train-0", "edge-7")

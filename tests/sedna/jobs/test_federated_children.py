@@ -220,18 +220,6 @@ def test_the_same_job_gives_the_same_pods_each_time() -> None:
     assert wanted() == wanted()
 
 
-def test_an_edit_of_a_model_or_dataset_affects_only_new_pods() -> None:
-    before, moved = wanted(), wanted(found=references_moved())
-    label = PREFIX + "spec-hash"
-    hashes = [children[POD]["defects-train-0"]["metadata"]["labels"][label] for children in (before, moved)]
-    assert hashes[0] == hashes[1]
-    assert environment(moved[POD]["defects-train-0"])["MODEL_URL"] == "/elsewhere/m.pb".replace("/e", "/home/data/e")
-
-
-def references_moved() -> Any:
-    return make.found(make.model("model", url="/elsewhere/m.pb"), make.dataset("data-0"), make.dataset("data-1"))
-
-
 @pytest.mark.parametrize(
     "edit",
     [

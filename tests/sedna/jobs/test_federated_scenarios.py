@@ -88,6 +88,34 @@ def test_changes_of_labels_status_models_and_datasets_replace_nothing(running: F
     assert running.status()["active"] == 3
 
 
+@pytest.mark.parametrize("lost", ["defects-train-0", "defects-aggregation-0"])
+def test_a_healed_worker_gets_the_inputs_with_which_the_run_started(running: FederatedScene, lost: str) -> None:
+    before = running.pods()[lost]
+    running.cluster.patch(world.MODEL, "model", {"spec": {"url": "/elsewhere/m.pb"}})
+    running.cluster.patch(world.DATASET, "data-0", {"spec": {"url": "/elsewhere/d.csv"}})
+    running.cluster.delete(world.POD, lost)
+    running.manager.restart()
+    running.settle()
+    assert running.pods()[lost]["metadata"]["uid"] != before["metadata"]["uid"]
+    assert running.pods()[lost]["spec"] == before["spec"]
+    assert "Model model, Dataset data-0" in running.condition("InputsChanged")["message"]
+    running.edit("16")  # a new run
+    running.settle()
+    assert running.environment(lost, "MODEL_URL") == "/home/data/elsewhere/m.pb"
+    assert running.condition("InputsChanged")["status"] == "False"
+
+
+def test_a_trainer_is_placed_on_the_node_of_its_dataset_or_the_status_warns(scene: FederatedScene) -> None:
+    manifest = make.federated_manifest() | {"metadata": {"name": "defects", "namespace": "ns"}}
+    for worker, node in zip(manifest["spec"]["trainingWorkers"], (None, "edge-2"), strict=True):
+        worker["template"] = make.template(node=node)
+    scene.cluster.create(manifest)
+    scene.settle()
+    assert scene.pods()["defects-train-0"]["spec"]["nodeName"] == "edge-0"
+    message = "pod defects-train-1 is on node edge-2, but Dataset data-1 is on node edge-1"
+    assert scene.condition("AwayFromDataset")["message"] == message
+
+
 def test_an_edit_of_one_job_touches_no_pod_of_another(running: FederatedScene) -> None:
     running.job("other")
     running.settle()
@@ -293,7 +321,7 @@ def test_a_job_stays_claimed_for_the_nodes_of_its_trainers_until_it_is_gone(runn
 def test_a_trainer_placed_by_the_scheduler_is_claimed_where_it_was_bound(scene: FederatedScene) -> None:
     manifest = make.federated_manifest(trainers=1)
     manifest["metadata"] = {"name": "defects", "namespace": "ns"}
-    del manifest["spec"]["trainingWorkers"][0]["template"]["spec"]["nodeName"]
+    manifest["spec"]["trainingWorkers"][0]["template"] = make.template(nodeSelector={"site": "a"})
     scene.cluster.create(manifest)
     scene.settle()
     assert scene.sink.claims == {}

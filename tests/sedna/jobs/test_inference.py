@@ -99,12 +99,29 @@ def test_the_environments_are_the_contract() -> None:
     ]
 
 
-def test_a_worker_with_a_port_of_its_node_stops_before_the_next_one_starts() -> None:
+def avoids(worker_type: str) -> dict[str, Any]:
+    term = {"labelSelector": {"matchLabels": {PREFIX + "worker-type": worker_type}}, "topologyKey": "zone"}
+    return {"affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}}
+
+
+@pytest.mark.parametrize(
+    ("spec", "strategy"),
+    [
+        ({"containers": [make.container(ports=[{"containerPort": 5000, "hostPort": 5000}])]}, "Recreate"),
+        ({"containers": [make.container(resources={"limits": {"nvidia.com/gpu": 1}})]}, "Recreate"),
+        ({"initContainers": [make.container(resources={"limits": {"hugepages-2Mi": "1Gi"}})]}, "Recreate"),
+        ({"resourceClaims": [{"name": "gpu", "resourceClaimTemplateName": "gpu"}]}, "Recreate"),
+        ({"volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "c"}}]}, "Recreate"),
+        (avoids("cloud"), "Recreate"),
+        (avoids("edge"), "RollingUpdate"),
+        ({"containers": [make.container(resources={"limits": {"cpu": 1, "nvidia.com/gpu": 0}})]}, "RollingUpdate"),
+        ({"volumes": [{"name": "v", "emptyDir": {}}]}, "RollingUpdate"),
+    ],
+)
+def test_a_worker_that_holds_something_exclusively_stops_before_the_next_starts(spec: Any, strategy: str) -> None:
     manifest = make.inference_manifest()
-    port = {"containerPort": 5000, "hostPort": 5000}
-    manifest["spec"]["cloudWorker"]["template"]["spec"]["containers"][0]["ports"] = [port]
-    cloud = wanted(manifest)[DEPLOYMENT]["helmets-deployment-cloud"]["spec"]
-    assert cloud["strategy"] == {"type": "Recreate"}
+    manifest["spec"]["cloudWorker"]["template"]["spec"].update(spec)
+    assert wanted(manifest)[DEPLOYMENT]["helmets-deployment-cloud"]["spec"]["strategy"] == {"type": strategy}
 
 
 def test_two_edge_workers_never_run_at_once_nor_do_two_on_the_host_network() -> None:

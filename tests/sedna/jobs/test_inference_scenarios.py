@@ -228,6 +228,13 @@ def test_an_edited_model_rolls_out_the_worker_that_serves_it(running: Scene) -> 
     assert running.condition("Running")["status"] == "True"
 
 
+def test_the_old_worker_stops_first_if_its_node_has_no_room_for_two(running: Scene) -> None:
+    rejected = {"status": {"phase": "Failed", "reason": "OutOfmemory"}}
+    running.cluster.patch(world.POD, f"{CLOUD}-1", rejected, subresource="status")
+    running.settle()
+    assert running.deployments()[CLOUD]["spec"]["strategy"] == {"type": "Recreate"}
+
+
 def test_a_deleted_model_matters_only_when_a_worker_must_be_created(running: Scene) -> None:
     running.cluster.delete(world.MODEL, "little")
     running.settle()

@@ -269,6 +269,13 @@ def test_an_edited_model_replaces_the_inference_worker(learning_scene: NewScene)
     scene.until(lambda: "/models/v2.pb" in str(scene.pods().get("a-inference-0")))
 
 
+def test_a_waiting_job_says_why(learning_scene: NewScene) -> None:
+    scene = running(learning_scene())
+    scene.until(lambda: scene.rounds() == 1 and scene.reason() == "WaitingForSamples")
+    scene.nodes["edge-0"].samples["/data/d.txt"] = 2
+    scene.until(lambda: scene.reason() == "DatasetShrunk", 200)
+
+
 def test_a_new_template_replaces_only_its_own_worker(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.until(lambda: scene.state() == "Train/Running")

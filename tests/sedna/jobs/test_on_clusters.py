@@ -224,3 +224,34 @@ def test_a_template_may_have_duplicates_and_unknown_fields(cluster: Cluster, nam
             cluster.client.resource(FL[0], kind).patch(story.key("odd"), {"spec": spec("second")})
         eventually(lambda: len(workers("second")) == 2, "both get the new template")
     assert [worker["env"][:2] for worker in workers("second")] == [path, path]
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("nodes")
+def test_a_new_model_is_rolled_out_even_if_the_node_has_no_room_for_two(cluster: Cluster, namespace: str) -> None:
+    cluster.install_crds(crds())
+    story, cloud = Story(cluster.client, namespace), "helmets-deployment-cloud"
+    services, key = cluster.client.resource(JI), story.key("helmets")
+
+    def message() -> str:
+        return str((services.get(key).get("status") or {}).get("message"))
+
+    for manifest in (make.model("little"), make.model("big"), make.inference_manifest()):
+        story.create(manifest)
+    with running(global_manager(cluster.client, namespace, "manager", RecordingSink())):
+        eventually(lambda: (services.get(key).get("status") or {}).get("active") == 2, timeout=PATIENCE)
+        (old,) = story.running(cloud)
+        slow = {"annotations": {"simulate.pysedna.io/start-seconds": "3600"}}
+        services.patch(key, {"spec": {"cloudWorker": {"template": {"metadata": slow}}}})
+        eventually(lambda: "old replicas" in message(), timeout=PATIENCE)
+        (new,) = story.pods(cloud).keys() - {old}
+        rejected = {"status": {"phase": "Failed", "reason": "OutOfmemory"}}  # as a kubelet would
+        cluster.client.resource(POD).patch(story.key(new), rejected, subresource="status")
+        eventually(lambda: old not in story.pods(cloud), timeout=PATIENCE)
+
+        services.patch(key, {"spec": {"cloudWorker": {"template": {"metadata": None}}}})
+        cluster.client.resource(JI[0], "Model").patch(story.key("big"), {"spec": {"url": "/models/v2.pb"}})
+        eventually(
+            lambda: any("v2.pb" in str(pod.to_dict()) for pod in story.running(cloud).values()), timeout=PATIENCE
+        )
+        eventually(lambda: services.get(key)["status"]["active"] == 2, timeout=PATIENCE)

@@ -77,18 +77,6 @@ def check_ports(users: Sequence[PortUser]) -> Problem | None:
     return None
 
 
-def needs_node_ports(spec: Mapping[str, Any]) -> bool:
-    """Whether pods with this spec use ports of their node, so that a node cannot run the old and the new one at once.
-
-    If the spec names the node, a rolling update would never end: the kubelet rejects the new pod, and the ReplicaSet
-    creates the next one.
-    """
-    containers = spec.get("containers") or ()
-    return bool(spec.get("hostNetwork")) or any(
-        port.get("hostPort") for container in containers for port in container.get("ports") or ()
-    )
-
-
 def _used_ports(user: PortUser) -> Iterable[tuple[str, int]]:
     ports = list(_declared_ports(user))
     if user.listens is not None and user.spec.get("hostNetwork"):

@@ -25,6 +25,7 @@ from pysedna.sedna.jobs.children.job import Job
 GENERATION = f"{GROUP}/job-generation"
 ROLL = f"{GROUP}/roll"
 ADOPTED = f"{GROUP}/adopted-spec-hash"
+INPUTS = f"{GROUP}/inputs"
 APP = "app.sedna.io"
 HASH_LENGTH = 16  # hex digits; fits a label
 

@@ -13,9 +13,10 @@ import msgspec
 
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, GroupVersionKind
 from pysedna.sedna.jobs.children import labels, names
-from pysedna.sedna.jobs.children.checks import PortUser, check_ports, needs_node_ports
+from pysedna.sedna.jobs.children.checks import PortUser, check_ports
 from pysedna.sedna.jobs.children.deployments import autoscaler, check_autoscaling, deployment
 from pysedna.sedna.jobs.children.environment import variables
+from pysedna.sedna.jobs.children.exclusive import holds_exclusively
 from pysedna.sedna.jobs.children.job import Job, limits_of
 from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.pods import bare_pod, pod_template, with_defaults
@@ -42,10 +43,12 @@ class Workload:
     spec_hash: str
     worker: Worker
 
-    @property
-    def recreate(self) -> bool:
+    def is_recreated(self, job: Job[Any]) -> bool:
         """Whether the old pod of a Deployment must stop before a new one starts."""
-        return self.worker.at_edge or self.worker.exclusive or needs_node_ports(self.template["spec"])
+        if self.worker.at_edge or self.worker.exclusive:
+            return True
+        given = (self.template.get("metadata") or {}).get("labels") or {}
+        return holds_exclusively(self.template["spec"], {**given, **_own_labels(job, self)})
 
 
 def workload_name(job: Job[Any], worker: Worker, kind: GroupVersionKind) -> str:
@@ -154,16 +157,20 @@ def manifests(
     return children, problems
 
 
-def _manifest(job: Job[Any], workload: Workload, storage: Storage) -> dict[str, Any]:
+def _own_labels(job: Job[Any], workload: Workload) -> dict[str, str]:
     worker, is_pod = workload.worker, workload.kind == POD
-    own_labels = {
+    return {
         **labels.selector(job, worker.type, (worker.index or 0) if is_pod else worker.index),
         labels.hash_label(job.kind): workload.spec_hash,
         **({} if is_pod else {labels.APP: names.app_label(job.name, worker.type)}),
     }
+
+
+def _manifest(job: Job[Any], workload: Workload, storage: Storage) -> dict[str, Any]:
+    worker, own_labels = workload.worker, _own_labels(job, workload)
     template = pod_template(
         workload.template, own_labels=own_labels, environment=variables(worker.environment), storage=storage
     )
-    if is_pod:
+    if workload.kind == POD:
         return bare_pod(job, workload.name, template)
-    return deployment(job, worker, template, spec_hash=workload.spec_hash, recreate=workload.recreate)
+    return deployment(job, worker, template, spec_hash=workload.spec_hash, recreate=workload.is_recreated(job))

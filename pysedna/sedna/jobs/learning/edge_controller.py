@@ -33,7 +33,7 @@ from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import references, resolve
 from pysedna.sedna.jobs.children.worker import Worker, inputs_of
 from pysedna.sedna.jobs.learning.checks import check_references, check_results
-from pysedna.sedna.jobs.learning.lifecycle import round_inputs, with_problem
+from pysedna.sedna.jobs.learning.lifecycle import WAITS, round_inputs, with_problem
 from pysedna.sedna.jobs.learning.rounds import is_based_on
 from pysedna.sedna.jobs.learning.workers import INFERENCE
 from pysedna.sedna.jobs.reconcile.conditions import StatusChange, update_status
@@ -238,6 +238,6 @@ class LearningClaims:
 
 def _with_obstacle(conditions: Sequence[Condition], *, obstacle: str | None) -> Sequence[Condition]:
     """The conditions with the reason why a node does not get the job. Reasons of the job's own controller stay."""
-    if conditions[-1].get("reason") not in (None, "", NOT_SENT):
+    if conditions[-1].get("reason") not in (None, "", NOT_SENT, *WAITS):
         return conditions
     return with_problem(conditions, Problem(NOT_SENT, obstacle) if obstacle is not None else None)

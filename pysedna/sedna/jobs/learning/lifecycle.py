@@ -34,7 +34,7 @@ from pysedna.sedna.jobs.children.pod_state import (
     pod_state,
     restarts,
 )
-from pysedna.sedna.jobs.children.problems import Problem, combine
+from pysedna.sedna.jobs.children.problems import AWAY_FROM_DATASET, Problem, combine
 from pysedna.sedna.jobs.children.references import ResolvedReferences, check_exist
 from pysedna.sedna.jobs.children.worker import Worker, inputs_of
 from pysedna.sedna.jobs.children.workload import Workload, manifests
@@ -45,9 +45,14 @@ from pysedna.sedna.jobs.learning.trigger import is_met, training_samples
 from pysedna.sedna.jobs.learning.workers import INFERENCE, current_store
 from pysedna.sedna.jobs.reconcile import naming
 from pysedna.sedna.jobs.reconcile.conditions import PAUSE, ConditionUpdate, StatusChange, StatusEvent, status_message
+from pysedna.sedna.jobs.reconcile.inputs import away_from_dataset
 from pysedna.sedna.jobs.reconcile.job_status import FIRST_DELAY
 from pysedna.sedna.jobs.reconcile.lifecycle import Lifecycle, Plan
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, old_workers
+
+WAITING_FOR_SAMPLES, WAITING_FOR_NODE, DATASET_SHRUNK = "WaitingForSamples", "WaitingForNode", "DatasetShrunk"
+WAITS = (WAITING_FOR_SAMPLES, WAITING_FOR_NODE, DATASET_SHRUNK, AWAY_FROM_DATASET)
+"""The reasons of a job whose workers nothing blocks. Any other reason takes precedence."""
 
 
 class LearnsInRounds(Lifecycle):
@@ -96,7 +101,7 @@ class LearnsInRounds(Lifecycle):
             conditions, events = history.convert(snapshot, inputs, _current_pod(snapshot))
         blocker = problem or _worker_problem(snapshot)
         if blocker is not None or conditions[-1].get("reason") != NOT_SENT:
-            conditions = with_problem(conditions, blocker)
+            conditions = with_problem(conditions, blocker or _wait_reason(snapshot, conditions))
         fields = {
             "startTime": job.status.get("startTime") or now,
             "enoughSamplesTime": _enough_samples_time(job, conditions, found),
@@ -156,6 +161,28 @@ def _enough_samples_time(job: Job[Any], conditions: Sequence[Condition], found: 
     if not is_met(job.spec.train_spec.trigger.condition, samples):
         return None
     return job.status.get("enoughSamplesTime") or count.update_time
+
+
+def _wait_reason(snapshot: JobSnapshot, conditions: Sequence[Condition]) -> Problem | None:
+    """What a job that nothing blocks is waiting for. The message has no count that grows, which would cause writes."""
+    spec, (stage, type) = snapshot.job.spec, state(conditions)
+    dataset = snapshot.references.datasets.get(spec.dataset.name)
+    if type != stages.WAITING or not isinstance(dataset, Dataset):
+        return away_from_dataset(snapshot) if type in stages.AT_WORK else None
+    name, node, trigger = f"Dataset {spec.dataset.name}", f"node {dataset.spec.node_name}", spec.train_spec.trigger
+    counted = dataset.status.number_of_samples if dataset.status is not None else None
+    used, when = data_of(conditions[-1]).get("samples", 0), ""
+    if stage == stages.TRAIN:
+        if not counted:
+            return Problem(WAITING_FOR_SAMPLES, f"{node} has not reported any samples of {name}")
+        if counted < used:
+            advice = "put the old lines back in front, or delete the Dataset and create it again"
+            return Problem(DATASET_SHRUNK, f"{name} has fewer than the {used} samples that were used: {advice}")
+        if not is_met(trigger.condition, training_samples(counted, used, spec.dataset.train_prob)):
+            rule = f"num_of_samples {trigger.condition.operator} {trigger.condition.threshold:.15g}"
+            return Problem(WAITING_FOR_SAMPLES, f"the new training samples of {name} do not meet the trigger {rule}")
+        when = f" between {trigger.timer.start} and {trigger.timer.end}" if trigger.timer else ""
+    return Problem(WAITING_FOR_NODE, f"the local controller of {node} has yet to start the stage{when}")
 
 
 def _pods(snapshot: JobSnapshot, due: Sequence[Workload], wanted: naming.Named, old: Sequence[Object]) -> naming.Named:

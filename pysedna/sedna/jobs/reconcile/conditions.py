@@ -126,20 +126,15 @@ def clear(conditions: Sequence[Condition], type: str, *, now: str) -> list[Condi
     return set_condition(conditions, type, False, now=now)
 
 
-def warn(conditions: Sequence[Condition], type: str, *, reason: str, message: str, now: str) -> ConditionUpdate:
-    """Set a condition that reports a problem, with an event unless the condition is unchanged."""
-    message = status_message(message)
+def report(conditions: Sequence[Condition], type: str, problem: Problem | None, *, now: str) -> ConditionUpdate:
+    """Set a condition that is True while there is a problem, with an event if the problem is new."""
+    if problem is None:
+        return clear(conditions, type, now=now), []
+    reason, message = problem.reason, status_message(problem.message)
     old = find(conditions, type) or {}
     known = (old.get("status"), old.get("reason"), old.get("message")) == ("True", reason, message)
     changed = set_condition(conditions, type, True, now=now, reason=reason, message=message)
     return changed, [] if known else [StatusEvent("Warning", reason, message)]
-
-
-def pending(conditions: Sequence[Condition], problem: Problem | None, *, now: str) -> ConditionUpdate:
-    """Set the condition that says what a job waits for, with an event if that is new."""
-    if problem is None:
-        return clear(conditions, PENDING, now=now), []
-    return warn(conditions, PENDING, reason=problem.reason, message=problem.message, now=now)
 
 
 def status_message(message: str) -> str:

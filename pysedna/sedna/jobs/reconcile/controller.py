@@ -49,9 +49,7 @@ _finders: WeakKeyDictionary[Controller, ByJob] = WeakKeyDictionary()
 
 
 class _Failure(NamedTuple):
-    version: tuple[str, int]  # uid and generation of the job
     write: FailedWrite
-    delay: float
     due: float
 
 
@@ -117,6 +115,7 @@ class JobReconciler(Generic[S]):
         self._recorder = manager.recorder(f"{kind.name.lower()}-controller")
         self._ended: dict[ObjectKey, dict[str, float]] = {}
         self._failed: dict[ObjectKey, _Failure] = {}
+        self._backoff = ItemExponentialFailureRateLimiter[ObjectKey](1.0, _RETRY_SECONDS, clock=manager.clock)
         self._clock = manager.clock
 
     def reconcile(self, obj: dict[str, Any], context: Context) -> Result | None:
@@ -167,6 +166,7 @@ class JobReconciler(Generic[S]):
         """Let the edge nodes forget a job that is gone."""
         self._ended.pop(key, None)
         self._failed.pop(key, None)
+        self._backoff.forget(key)
         self._sink.claim(Key(self._kind.name.lower(), key.namespace, key.name), {})
 
     def event_delay(self, key: ObjectKey, event: Event) -> float:
@@ -186,9 +186,9 @@ class JobReconciler(Generic[S]):
         )
         cached_for = job.namespace if options.host_paths.allowed else None
         found = replace(found, hub_downloads=HubDownloads(options.hub_image, cached_for))
+        snapshot = with_inputs(JobSnapshot(job, workloads, found, self._observe(job, workers, now, context), now))
         forbidden = check_access(job, workers, options.host_paths, options.reserved_accounts)
-        invalid = forbidden or self._kind.check(job) or check(job, workloads)
-        return with_inputs(JobSnapshot(job, workloads, found, self._observe(job, workers, now, context), now, invalid))
+        return replace(snapshot, problem=forbidden or self._kind.check(job) or check(job, snapshot.workloads))
 
     def _observe(self, job: Job[S], workers: Sequence[Worker], now: str, context: Context) -> Observed:
         key, is_service = job.object.key, self._lifecycle.workload_kind == DEPLOYMENT
@@ -232,10 +232,8 @@ class JobReconciler(Generic[S]):
                 raise Cancelled("the cache lacks a pod of the job")
 
     def _write_others(self, job: Job[S], plan: Plan, context: Context) -> _Failure | None:
-        """Write the Model's status, or delete the expired job, with the same backoff as for a child."""
-        key, version = job.object.key, (job.uid, job.generation)
-        last = self._failed.get(key)
-        last = last if last is not None and last.version == version else None
+        """Write the Model's status, or delete the expired job. Events do not shorten the wait after a failure."""
+        key, last = job.object.key, self._failed.get(job.object.key)
         if last is not None and self._clock.now() < last.due and (plan.model_status or plan.is_expired):
             return last
         try:
@@ -245,15 +243,15 @@ class JobReconciler(Generic[S]):
                 if plan.is_expired:
                     context.client.resource(self._kind.resource).delete(key, uid=job.uid)
         except InformersError as error:
-            write = FailedWrite("delete", job.kind, key, error, persistent=last is not None)
+            # The text may have a request id. Keep the first error of a type, so that the status stays the same.
+            first = last.write.error if last is not None and type(last.write.error) is type(error) else error
+            write = FailedWrite("delete", job.kind, key, first, persistent=last is not None)
             if plan.model_status is not None:
                 write = replace(write, verb="update", kind=MODEL[1], key=plan.model_status[0])
-            if last is not None and _error_fingerprint(last.write.error) == _error_fingerprint(error):
-                write = replace(write, error=last.write.error)
-            delay = min(2 * last.delay, _RETRY_SECONDS) if last is not None else 1.0
-            self._failed[key] = _Failure(version, write, delay, self._clock.now() + delay)
+            self._failed[key] = _Failure(write, self._clock.now() + self._backoff.when(key))
             return self._failed[key]
         self._failed.pop(key, None)
+        self._backoff.forget(key)
         return None
 
     def _report(self, snapshot: JobSnapshot, context: Context, *, is_done: bool) -> None:
@@ -293,8 +291,3 @@ def _write_problem(children: Children, absent: Sequence[tuple[GroupVersionKind, 
         f"{names} had to be created again and again, and has to wait: check whether an admission webhook has removed "
         f"or changed the labels {labels.prefix(job.kind)}*",
     )
-
-
-def _error_fingerprint(error: Exception) -> list[str]:
-    """The words without digits: another request id or time does not make another error."""
-    return [word for word in str(error).split() if not any(map(str.isdigit, word))]

@@ -30,7 +30,7 @@ from pysedna.sedna.jobs.children.pod_state import (
     pod_state,
     restarts,
 )
-from pysedna.sedna.jobs.children.problems import Problem, combine
+from pysedna.sedna.jobs.children.problems import AWAY_FROM_DATASET, INPUTS_CHANGED, Problem, combine
 from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.conditions import (
     COMPLETED,
@@ -45,10 +45,11 @@ from pysedna.sedna.jobs.reconcile.conditions import (
     clear,
     find,
     is_true,
-    pending,
     problem_fields,
+    report,
     set_condition,
 )
+from pysedna.sedna.jobs.reconcile.inputs import away_from_dataset
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 from workqueue.rate_limiters import exponential_delay
 
@@ -198,7 +199,12 @@ def status(snapshot: JobSnapshot, types: ConditionTypes) -> StatusChange:
         return _success_status(job, progress, types, now)
     if progress.failure is not None:
         return _failure_status(job, progress, progress.failure, types, now)
-    return _active_status(job, progress, types, snapshot.problem, now)
+    change = _active_status(job, progress, types, snapshot.problem, now)
+    away = away_from_dataset(replace(snapshot, workloads=progress.workloads))
+    for type, warning in ((INPUTS_CHANGED, snapshot.outdated), (AWAY_FROM_DATASET, away)):
+        conditions, events = report(change.conditions, type, warning, now=now)
+        change = StatusChange(change.fields, conditions, [*change.events, *events])
+    return change
 
 
 def pause_running(conditions: Sequence[Condition], types: ConditionTypes, now: str) -> list[Condition]:
@@ -218,7 +224,7 @@ def _active_status(
     }
     if not job.status.get("startTime") and problem is None:
         fields["startTime"] = now
-    conditions, events = pending(job.conditions, problem, now=now)
+    conditions, events = report(job.conditions, PENDING, problem, now=now)
     return StatusChange(fields, _update_running(conditions, progress, types, waiting, now), events)
 
 

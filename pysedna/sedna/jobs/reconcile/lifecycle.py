@@ -19,14 +19,15 @@ from pysedna.sedna.jobs.reconcile import job_status, naming, service_status
 from pysedna.sedna.jobs.reconcile.conditions import (
     FAILED,
     PAUSE,
+    PENDING,
     RUNNING,
     Condition,
     ConditionUpdate,
     StatusChange,
     find,
     is_true,
-    pending,
     problem_fields,
+    report,
     set_condition,
 )
 from pysedna.sedna.jobs.reconcile.job_status import ConditionTypes
@@ -79,7 +80,7 @@ class Lifecycle(ABC):
         :param problem: names the invalid field.
         :param now: the time as RFC 3339.
         """
-        return pending(conditions, problem, now=now)
+        return report(conditions, PENDING, problem, now=now)
 
     def pause(self, conditions: Sequence[Condition], now: str) -> StatusChange:
         """Return what the status of a paused job should say.

@@ -13,6 +13,7 @@ from typing import Any, TypeAlias
 from informers import Object
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, GroupVersionKind
 from pysedna.sedna.jobs.children import deployments, labels
+from pysedna.sedna.jobs.children.exclusive import lacks_room
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import PodState, may_run, pod_state
 from pysedna.sedna.jobs.children.problems import Problem
@@ -40,9 +41,19 @@ def deployments_of(wanted: Named, names: Container[str], observed: Observed, job
     if any(name not in names and not found.deletion_timestamp for name, found in observed.of(DEPLOYMENT).items()):
         new = {}  # deletions come first: the library keeps an old Deployment for as long as a new one is refused
     return new | {
-        name: deployments.update(found, wanted[name], job.kind) if name in wanted else found
-        for name, found in live.items()
+        name: _updated(found, wanted[name], observed, job) if name in wanted else found for name, found in live.items()
     }
+
+
+def _updated(live: Object, manifest: Mapping[str, Any], observed: Observed, job: Job[Any]) -> Mapping[str, Any]:
+    """The Deployment as it should be. If its node has no room for the new pod, the old one has to stop first."""
+    updated = deployments.update(live, manifest, job.kind)
+    if updated is not live or deployments.is_recreated(live):
+        return updated
+    if not any(labels.spec_hash_of(pod, job.kind) == _hash(manifest, job) and lacks_room(pod) for pod in observed.pods):
+        return live
+    body = live.to_dict()
+    return {**body, "spec": {**body["spec"], "strategy": {"type": "Recreate"}}}
 
 
 def old_pods(manifest: Mapping[str, Any], observed: Observed, job: Job[Any]) -> list[Object]:

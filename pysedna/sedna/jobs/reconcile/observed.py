@@ -63,6 +63,7 @@ class JobSnapshot:
     :param now: the time as RFC 3339.
     :param problem: what keeps workers from being created: a mistake in the spec or, once the plan is executed, whatever
         has stood in its way.
+    :param outdated: names the Models and Datasets that were edited during the run. `references` has them as they were.
     """
 
     job: Job[Any]
@@ -71,6 +72,7 @@ class JobSnapshot:
     observed: Observed
     now: str
     problem: Problem | None = None
+    outdated: Problem | None = None
 
 
 def is_for(child: Object, job: Job[Any]) -> bool:

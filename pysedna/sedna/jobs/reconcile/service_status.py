@@ -28,15 +28,14 @@ from pysedna.sedna.jobs.children.problems import Problem, combine
 from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.conditions import (
     FAILED,
+    PENDING,
     RUNNING,
     Condition,
     StatusChange,
     StatusEvent,
-    clear,
-    pending,
     problem_fields,
+    report,
     set_condition,
-    warn,
 )
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 
@@ -68,11 +67,12 @@ def status(snapshot: JobSnapshot) -> StatusChange:
     if not job.status.get("startTime") and (observed.of(DEPLOYMENT) or problem is None):
         fields["startTime"] = now
     waiting = _wait_reason(states)
-    conditions, events = pending(job.conditions, problem, now=now)
+    conditions, events = report(job.conditions, PENDING, problem, now=now)
     conditions = _set_running(conditions, waiting, now)
-    conditions, more = _set_failed(conditions, combine(blockers), now)
+    conditions, failures = report(conditions, FAILED, combine(blockers), now=now)
+    events += [StatusEvent("Warning", "workerFailed", failure.message) for failure in failures]
     fields |= problem_fields(combine([problem, *blockers]) or waiting)
-    return StatusChange(fields, conditions, [*events, *more])
+    return StatusChange(fields, conditions, events)
 
 
 def _state(job: Job[Any], workload: Workload, observed: Observed) -> _State:
@@ -131,12 +131,3 @@ def _set_running(conditions: Sequence[Condition], waiting: Problem | None, now: 
     if waiting is not None:
         reason, message = waiting.reason, waiting.message
     return set_condition(conditions, RUNNING, waiting is None, now=now, reason=reason, message=message)
-
-
-def _set_failed(
-    conditions: Sequence[Condition], blocker: Problem | None, now: str
-) -> tuple[list[Condition], list[StatusEvent]]:
-    if blocker is None:
-        return clear(conditions, FAILED, now=now), []
-    changed, events = warn(conditions, FAILED, reason=blocker.reason, message=blocker.message, now=now)
-    return changed, [StatusEvent("Warning", "workerFailed", event.message) for event in events]

@@ -46,7 +46,9 @@ def take_over(snapshot: JobSnapshot) -> JobSnapshot:
         if deployment is None or deployment.deletion_timestamp is not None or not _is_inherited(deployment, job):
             continue
         if _is_current(job, workload, deployment.to_dict()["spec"]["template"]["spec"], found):
-            manifest = deployments.adopt(deployment, job, spec_hash=workload.spec_hash, recreate=workload.recreate)
+            manifest = deployments.adopt(
+                deployment, job, spec_hash=workload.spec_hash, recreate=workload.is_recreated(job)
+            )
             live[workload.name] = Object.from_dict(manifest)
 
     pairs = _match(job, [workload for workload in workloads if workload.name not in live], pods, found)
