@@ -160,6 +160,11 @@ class RealNode(Node):
     def knows(self, key: Key) -> bool:
         return self._rows().get(key) not in (None, self._earlier_rows.get(key))
 
+    def address(self) -> str:
+        """The host and port for the reports of workers, as soon as the local controller listens."""
+        self._until(lambda: is_listening(self._port), f"{self.name} listens for workers")
+        return f"127.0.0.1:{self._port}"
+
     def _rows(self) -> dict[Key, str]:
         """When each object was last written to the database."""
         path = self.path("/var/lib/sedna/database.db")
@@ -172,8 +177,7 @@ class RealNode(Node):
         return {Key(kind, namespace, name): at for namespace, kind, name, at in rows}
 
     def _post(self, job: Key, message: Mapping[str, Any]) -> None:
-        self._until(lambda: is_listening(self._port), f"{self.name} listens for workers")
-        with closing(HTTPConnection("127.0.0.1", self._port, timeout=self.patience)) as connection:
+        with closing(HTTPConnection(self.address(), timeout=self.patience)) as connection:
             path = f"/sedna/workers/{message['name']}/info"
             connection.request("POST", path, json.dumps(message), {"Content-Type": "application/json"})
             with connection.getresponse() as response:
