@@ -102,6 +102,8 @@ def _base_environment(pod: JsonView, home: Path) -> dict[str, str]:
         "HOME": str(home),
         "HOSTNAME": hostname(pod),
         "LANG": "C.UTF-8",
+        # Without an image, a container trusts the same certificate authorities as this process.
+        **{name: os.environ[name] for name in ("SSL_CERT_FILE", "SSL_CERT_DIR") if name in os.environ},
     }
 
 

@@ -140,6 +140,13 @@ def test_an_image_has_the_command_of_the_user_also_in_init_containers(pods: Pods
     assert pods.log("p", container="init") == "hello from p\n"
 
 
+def test_a_container_trusts_the_certificates_of_the_machine(own_pods: Pods, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SSL_CERT_DIR", "/company/certificates")
+    own_pods.create("p", "echo $SSL_CERT_DIR")
+    own_pods.phase("p", "Succeeded")
+    assert own_pods.log("p") == "/company/certificates\n"
+
+
 def test_a_container_is_restarted_when_its_liveness_probe_fails(own_pods: Pods) -> None:
     probe = {"exec": {"command": ["test", "-e", "alive"]}, "periodSeconds": 1, "failureThreshold": 1}
     script = "touch alive; sleep 1; rm alive; exec sleep 1000"
