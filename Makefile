@@ -10,6 +10,8 @@ PYTEST_ARGS ?=
 DEMO_ARGS ?=
 BENCH_ARGS ?=
 SOAK_ARGS ?=
+# PyTorch gets its own environment, because no other target needs it.
+LLM_VENV ?= .venv-llm
 # The committed BPF objects come from Debian 12's clang-14, llvm-14 and libbpf-dev. Other versions produce other bytes.
 CLANG ?= clang-14
 LLVM_STRIP ?= llvm-strip-14
@@ -30,13 +32,19 @@ COMPILE_BPF = $(CLANG) -target bpfel -O2 -g -Wall -Werror -fdebug-compilation-di
 # Some tests start many interpreters: without bytecode each would compile every module again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help demo test test-all soak kube test-kube test-releases test-e2e bench coverage format lint docs protocol bpf check-bpf dist clean
+.PHONY: help demo demo-llm test-llm test test-all soak kube test-kube test-releases test-e2e bench coverage format lint docs protocol bpf check-bpf dist clean
 
 help:  ## what can be made
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | awk -F '\t' '{printf "  make %-10s %s\n", $$1, $$2}'
 
 demo: $(VENV)/.installed-demo  ## run Sedna jobs on the embedded cluster and check each step
 	$(BIN)/pysedna demo $(DEMO_ARGS)
+
+demo-llm: $(LLM_VENV)/.installed  ## serve two language models at the edge and in the cloud; needs 8 GB of disk
+	$(LLM_VENV)/bin/python examples/language_models/run.py build/language-models
+
+test-llm: $(LLM_VENV)/.installed  ## test that example
+	$(LLM_VENV)/bin/python -m pytest examples/language_models $(PYTEST_ARGS)
 
 test: $(INSTALLED)  ## run the tests, without those that take long or need a real control plane
 	$(PYTEST) -m "not slow and not kube" $(PYTEST_ARGS)
@@ -122,3 +130,10 @@ $(VENV)/.installed-%: setup.cfg pyproject.toml constraints.txt
 	@echo "installing pysedna[$*] into $(VENV); this can take a few minutes"
 	@$(PIP) --editable '.[$*]'
 	@touch $@ $(if $(filter dev,$*),$(addprefix $(VENV)/.installed-,demo test docs))
+
+$(LLM_VENV)/.installed: setup.cfg examples/language_models/requirements.txt
+	@test -x $(LLM_VENV)/bin/python || $(PYTHON) -m venv $(LLM_VENV)
+	@echo "installing PyTorch and transformers into $(LLM_VENV); they take about 6 GB"
+	@$(LLM_VENV)/bin/python -m pip --disable-pip-version-check install --quiet \
+		--editable '.[localcluster,edge,hub]' --requirement examples/language_models/requirements.txt
+	@touch $@
