@@ -436,7 +436,9 @@ class RunningMachine(Machine):
         workloads = self.workloads(job)
         wanted = {workload.name: workload.spec_hash for workload in workloads}
         live = {
-            found["metadata"]["name"]: found["metadata"]["labels"][labels.hash_label(job["kind"])]
+            found["metadata"]["name"]: found["metadata"]["labels"][labels.hash_label(job["kind"])].partition("-")[
+                0
+            ]  # without the Model
             for found in self.owned(world.DEPLOYMENT)
             if found["metadata"]["ownerReferences"][0]["uid"] == uid
         }
