@@ -87,21 +87,6 @@ def connection_options(command: F) -> F:
     return command
 
 
-def label_selector(context: click.Context, option: click.Parameter, value: str | None) -> str | None:
-    """Validate an option that is a label selector, and return it in its normal form."""
-    from informers import LabelSelector, SelectorError
-
-    if value is None:
-        return None
-    try:
-        selector = LabelSelector.parse(value)
-    except SelectorError as error:
-        raise click.BadParameter(str(error)) from error
-    if selector.empty:  # such as an unset variable, which must not give a shard the objects of all the others
-        raise click.BadParameter("expected a label selector such as example.com/shard=a, got an empty one")
-    return str(selector)
-
-
 def namespace_option(of: str) -> Callable[[F], F]:
     """Add `--namespace`, which can be repeated, to a command that manages `of`."""
     return click.option(

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, TextIO
 
 import click
 
-from pysedna.cli.common import Failure, connect, connection_options, label_selector, namespace_option
+from pysedna.cli.common import Failure, connect, connection_options, namespace_option
 from pysedna.cli.controller_module import ControllerModule, Source, file_or_module
 from pysedna.cli.manager_options import subdomain
 
@@ -53,7 +53,6 @@ class DiffOptions:
     objects: tuple[str, ...]
     name: str | None
     namespaces: tuple[str, ...]
-    selector: str | None
     allow_side_effects: bool
     output: str
     kubeconfig: str | None
@@ -65,7 +64,6 @@ class DiffOptions:
 @click.argument("objects", nargs=-1, metavar="[KIND/NAME]...")
 @click.option("--name", metavar="NAME", callback=subdomain, help="Name of the manager, as for `pysedna run`.")
 @namespace_option("objects")
-@click.option("--selector", metavar="SELECTOR", callback=label_selector, help="Only the objects with matching labels.")
 @click.option(
     "--allow-side-effects",
     is_flag=True,
@@ -142,9 +140,7 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
     restrict_process(dry_run, allow_side_effects=options.allow_side_effects)
     module, name = ControllerModule(options.controller), options.name or options.controller.default_name
     with connect(options.kubeconfig, options.context) as client:
-        manager = Manager(
-            client, name=name, namespaces=options.namespaces or None, selector=options.selector, http=None
-        )
+        manager = Manager(client, name=name, namespaces=options.namespaces or None, http=None)
         module.add_to(manager)
         runner = Runner(manager, dry_run, lifespans=options.allow_side_effects)
         with runner.targets() as targets:

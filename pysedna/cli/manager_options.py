@@ -155,7 +155,6 @@ class ManagerOptions:
     log_level: str
     log_format: str
     http: str
-    selector: str | None = None  # only `run` has it: edge nodes connect to one Sedna manager, which needs all jobs
 
     def __post_init__(self) -> None:
         if self.burst is not None and self.qps is None:
@@ -189,7 +188,6 @@ class ManagerOptions:
                 name=self.name,
                 registry=registry,
                 namespaces=self.namespaces or None,
-                selector=self.selector,
                 leader_election=election,
                 http=self.http or None,
             )

@@ -1,5 +1,6 @@
 """`pysedna run`: runs the controllers that a Python file or module defines."""
 
+import hashlib
 import logging
 import os
 import sys
@@ -20,7 +21,6 @@ from pysedna.cli.common import (
     address,
     control_plane_errors,
     control_plane_option,
-    label_selector,
     set_up_logging,
 )
 from pysedna.cli.controller_module import ControllerModule, Source, file_or_module
@@ -67,13 +67,6 @@ class RunOptions(ManagerOptions):
     help="Name of the manager and its Lease. Different programs in a namespace need different names.",
 )
 @click.option(
-    "--selector",
-    metavar="SELECTOR",
-    show_default="all objects",
-    callback=label_selector,
-    help="Run as a shard: reconcile only the objects with matching labels, such as example.com/shard=a.",
-)
-@click.option(
     "--webhooks/--no-webhooks",
     default=True,
     help="Serve the webhooks that CONTROLLER declares. They need --webhook-cert-dir or --local.",
@@ -100,7 +93,7 @@ def command(**values: Any) -> None:
     It must have a function `setup(manager)`, which adds its controllers to the manager. The CRDs that it defines are
     those in its variables, such as `CRD = crd(BackupPlan)`.
 
-    Processes with different values of --selector or --namespace use different Leases, and so work at the same time.
+    Processes with different values of --namespace use different Leases, and so work at the same time.
 
     --local and --reload are for development, and change the default to --no-leader-elect.
     """
@@ -132,10 +125,11 @@ def command(**values: Any) -> None:
 
 
 def lease_name(name: str, namespaces: Sequence[str]) -> str:
-    """Return the default of --lease-name, which differs for each set of namespaces. `Manager` adds the selector."""
-    from pysedna.controller.reconcile.shard import shard_name
-
-    return shard_name(name, ",".join(sorted(set(namespaces)))) if namespaces else name
+    """Return the default of --lease-name, which differs for each set of namespaces."""
+    if not namespaces:
+        return name
+    digest = hashlib.sha256(",".join(sorted(set(namespaces))).encode()).hexdigest()
+    return f"{name}-{digest[:8]}"
 
 
 def _set_up_logging(options: RunOptions) -> None:

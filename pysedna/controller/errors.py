@@ -63,7 +63,7 @@ class OwnershipConflict(TemporaryError):
 class Cancelled(ControllerError):
     """The reconcile must end: it timed out (`timed_out` is True), or it is no longer needed (False).
 
-    The latter happens when the manager is stopping, or the object has left its shard.
+    The latter happens when the manager is stopping, or the object has changed or is gone.
     """
 
     def __init__(self, message: str, *, timed_out: bool = False) -> None:

@@ -10,9 +10,7 @@ from informers import ObjectKey
 from pysedna.controller.arguments import expect, takes_two_arguments
 from pysedna.controller.context import Context, context_of
 from pysedna.controller.reconcile.attempt import Attempt
-from pysedna.controller.reconcile.caches import Cache, get_live
 from pysedna.controller.reconcile.result import Result
-from pysedna.controller.reconcile.shard import Shard
 
 ReconcileResult = Result | None | Awaitable[Result | None]
 ReconcileFunction = Callable[[ObjectKey, Context], ReconcileResult]
@@ -56,21 +54,10 @@ def reconcile_function(reconcile: object, argument: str = "reconcile", first: st
 
 
 class KeyReconciler:
-    """The handler of a `Controller` that calls a `Reconciler`.
+    """The handler of a `Controller` that calls a `Reconciler`."""
 
-    In a `shard`, that is not called for an object that has left `cache` for another shard: it would look deleted.
-    """
-
-    def __init__(self, reconcile: ReconcileFunction, cache: Cache, shard: Shard | None = None) -> None:
+    def __init__(self, reconcile: ReconcileFunction) -> None:
         self._reconcile = reconcile
-        self._cache, self._shard = cache, shard
 
     def __call__(self, key: ObjectKey, attempt: Attempt) -> ReconcileResult:
-        return None if self._has_moved(key, attempt) else self._reconcile(key, context_of(attempt))
-
-    def _has_moved(self, key: ObjectKey, attempt: Attempt) -> bool:
-        """Whether the object is missing from the cache because it is in another shard, or has only just come back."""
-        if self._shard is None or key in self._cache.informer.lister:
-            return False
-        obj = get_live(attempt.client.resource(self._cache.kind), key)
-        return obj is not None and (not self._shard.has(obj) or self._cache.selects(obj))
+        return self._reconcile(key, context_of(attempt))

@@ -13,8 +13,9 @@ from click.testing import CliRunner
 from informers import yaml
 from pysedna.cli import cli
 from pysedna.cli.controller_module import Source
-from pysedna.cli.manifests.objects import shards
+from pysedna.cli.manifests.objects import instances
 from pysedna.cli.manifests.options import Options
+from pysedna.cli.run import lease_name
 
 PLAIN = """
 from pysedna.controller import CustomResource, Status, crd
@@ -88,9 +89,8 @@ def test_limited_namespaces_get_roles_and_no_cluster_role() -> None:
     assert {"--namespace=lake", "--namespace=pond"} < set(container["args"])
 
 
-@pytest.mark.parametrize("arguments", ["--selector a=1 --selector a=2 --selector !a", "-n a -n b -n c --per-namespace"])
-def test_shards_share_a_role_that_names_a_lease_for_each(arguments: str) -> None:
-    manifests(arguments)
+def test_deployments_per_namespace_share_a_role_that_names_a_lease_for_each() -> None:
+    manifests("-n a -n b -n c --per-namespace")
     assert len({tuple(container["args"]) for container in containers()}) == 3
     assert len({str(each["spec"]["selector"]) for each in objects("Deployment")}) == 3
     assert (
@@ -100,33 +100,24 @@ def test_shards_share_a_role_that_names_a_lease_for_each(arguments: str) -> None
 
 
 @pytest.mark.parametrize("arguments", ['("v1", "Node"), print', 'Fish, print, cache=CacheOptions(namespaces=["a"])'])
-def test_shards_per_namespace_are_refused_if_they_would_reconcile_the_same_objects(arguments: str) -> None:
+def test_deployments_per_namespace_are_refused_if_they_would_reconcile_the_same_objects(arguments: str) -> None:
     source = f"from pysedna.controller import CacheOptions{PLAIN}    manager.controller('other', {arguments}"
     FILE.write_text(f"{source})")
-    assert "each shard would run the controller other" in manifests("-n a -n b --per-namespace", code=1)
+    assert "each Deployment would run the controller other" in manifests("-n a -n b --per-namespace", code=1)
     FILE.write_text(f"{source}, needs_leadership=False)")
     manifests("-n a -n b --per-namespace")
 
 
-@pytest.mark.parametrize(
-    ("selectors", "names"),
-    [
-        ((), ["x"]),
-        (("example.com/shard=a", "example.com/shard!=a"), ["x-shard-a", "x-shard-not-a"]),
-        (("!shard", "shard in (B, a)"), ["x-not-shard", "x-shard-in-b-a"]),
-    ],
-)
-def test_a_shard_is_named_after_its_selector(selectors: tuple[str, ...], names: list[str]) -> None:
-    assert [
-        shard.name for shard in shards(Options(controller="x.py", name="x", image="x", selectors=selectors))
-    ] == names
+def test_long_namespaces_give_distinct_names_that_fit_in_a_label() -> None:
+    namespaces = ("n" * 62 + "a", "n" * 62 + "b")
+    options = Options(controller="x.py", name="x", image="x", namespaces=namespaces, per_namespace=True)
+    assert [len(name) for name in {instance.name for instance in instances(options)}] == [63, 63]
 
 
-def test_similar_and_long_selectors_give_distinct_valid_names() -> None:
-    selectors = ("a=b.c", "a=b-c", "a=" + "x" * 63, "a=" + "x" * 62)
-    names = {shard.name for shard in shards(Options(controller="x.py", name="x", image="x", selectors=selectors))}
-    assert len(names) == 4
-    assert max(map(len, names)) == 63
+def test_each_set_of_namespaces_has_its_own_lease() -> None:
+    assert lease_name("x", []) == "x"
+    assert lease_name("x", ["a", "b"]) == lease_name("x", ["b", "a", "a"])
+    assert len({lease_name("x", namespaces) for namespaces in ([], ["a"], ["b"], ["a", "b"])}) == 4
 
 
 @pytest.mark.parametrize(
@@ -178,7 +169,7 @@ def test_the_check_remembers_the_options_in_any_directory(
 ) -> None:
     FILE.write_text(ADMISSION)
     Path("ca.pem").write_bytes(issue("ca")[0].read_bytes())
-    manifests("--image fish:2 -n pond --selector a=b --tls-secret given --ca-file ca.pem")
+    manifests("--image fish:2 -n pond --per-namespace --tls-secret given --ca-file ca.pem")
     monkeypatch.chdir(Path.cwd().rename("../clone").resolve().parent)
     assert manifests("--check", file=Path("clone/controller.py")) == "clone/manifests is up to date\n"
 
@@ -201,14 +192,14 @@ def test_the_check_names_each_stale_file_and_the_command_and_writes_nothing() ->
     FILE.write_text(PLAIN)
     (FOLDER / "rbac.yaml").unlink()
     before = snapshot()
-    assert manifests("--check --selector '!a'", code=1).splitlines() == [
+    assert manifests("--check --image fish:2", code=1).splitlines() == [
         "manifests/certificate.yaml is obsolete",
         "manifests/deployment.yaml is outdated",
         "manifests/kustomization.yaml is outdated",
         "manifests/options.yaml is outdated",
         "manifests/rbac.yaml is missing",
         "manifests/webhooks.yaml is obsolete",
-        "error: the manifests are not up to date; run: pysedna manifests controller.py '--selector=!a'",
+        "error: the manifests are not up to date; run: pysedna manifests controller.py --image=fish:2",
     ]
     assert snapshot() == before
 
@@ -217,10 +208,10 @@ def test_objects_that_kubectl_apply_would_leave_behind_are_named() -> None:
     FILE.write_text(ADMISSION)
     manifests("--name fish")
     FILE.write_text(PLAIN)
-    output = manifests("--selector a=b")
+    output = manifests("-n pond --per-namespace")
     assert "kubectl delete deployment fish --namespace fish-system\n" in output
     assert "kubectl delete validatingwebhookconfiguration fish\n" in output
-    assert output.rindex("kubectl delete") < output.index("kubectl apply")  # or two shards would overlap
+    assert output.rindex("kubectl delete") < output.index("kubectl apply")  # or two Deployments would overlap
     assert not (FOLDER / "webhooks.yaml").exists()
     assert "kubectl delete" not in manifests("--image fish:2")
 
@@ -365,9 +356,6 @@ def test_a_request_in_setup_is_explained() -> None:
         ("--namespace A", "--namespace: 'A' is not a valid"),
         ("--install-namespace ''", "--install-namespace: '' is not a valid"),
         ("--per-namespace", "--per-namespace needs --namespace"),
-        ("--selector ''", "--selector: expected a label selector"),
-        ("--selector 'a in'", "--selector: label selector 'a in'"),
-        ("--selector a=b --selector 'a = b'", "is given twice"),
         ("--tls-secret given", "must be used together"),
     ],
 )

@@ -36,15 +36,13 @@ patches:
 """
 
 
-def test_a_shard_of_a_new_project_works_with_its_arguments_and_roles(
-    control_plane: ControlPlane, tmp_path: Path
-) -> None:
+def test_a_new_project_works_with_its_arguments_and_roles(control_plane: ControlPlane, tmp_path: Path) -> None:
     def is_starting(plan: Object | None) -> bool:
         return plan is not None and "ChildNotReady" in str(plan.get("status"))
 
     kubectl, project = Kubectl(control_plane.kubeconfig, tmp_path), tmp_path / "backups"
     subprocess.run([*PYSEDNA, "new", "backups"], cwd=tmp_path, check=True)
-    options = ["--namespace=default", "--selector=shard=a", "--selector=shard!=a"]
+    options = ["--namespace=default", "--per-namespace"]
     subprocess.run([*PYSEDNA, "manifests", "backups.controller", *options], cwd=project, check=True)
     kubectl("apply", "--warnings-as-errors", "-k", str(project / "manifests"))
     kubectl.wait_for_crd("backupplans.example.com")
@@ -55,13 +53,13 @@ def test_a_shard_of_a_new_project_works_with_its_arguments_and_roles(
     for name in (name for rule in role["rules"] for name in rule.get("resourceNames", ())):
         released = {"metadata": {"name": name, "namespace": "backups-system"}, "spec": {}}
         client.resource("coordination.k8s.io/v1", "Lease").create(released)  # saves the wait for a missing one
-    deployment = client.resource("apps/v1", "Deployment").get("backups-system/backups-shard-a")
+    deployment = client.resource("apps/v1", "Deployment").get("backups-system/backups-default")
     [container] = deployment["spec"]["template"]["spec"]["containers"]
     outside_a_pod = [f"--kubeconfig={tmp_path}/pod.kubeconfig", "--lease-namespace=backups-system", "--http="]
     command = [sys.executable, "-m", *container["command"], *container["args"], *outside_a_pod]
     with subprocess.Popen(command, cwd=project) as controller:
         try:
-            metadata = {"name": "database", "namespace": "default", "labels": {"shard": "a"}}
+            metadata = {"name": "database", "namespace": "default"}
             plans = client.resource("example.com/v1", "BackupPlan")
             plans.create({"metadata": metadata, "spec": {"volume": "data"}})
             plans.wait_until("default/database", is_starting, timeout=60)

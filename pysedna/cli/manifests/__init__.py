@@ -59,13 +59,7 @@ _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----\n[\w+/=\n]+-----END CER
     multiple=True,
     help="Manage only objects in this namespace, with a Role; can be repeated. Default: all namespaces.",
 )
-@click.option("--per-namespace", is_flag=True, help="Run a shard for each --namespace.")
-@click.option(
-    "--selector",
-    metavar="SELECTOR",
-    multiple=True,
-    help="Run a shard for the objects with matching labels, such as example.com/shard=a; can be repeated.",
-)
+@click.option("--per-namespace", is_flag=True, help="Run a Deployment for each --namespace.")
 @click.option(
     "--tls-secret",
     metavar="NAME",
@@ -105,7 +99,7 @@ def command(controller: Source, output: Path | None, check: bool, **values: Any)
     if not differences:
         click.echo(f"{target} is up to date")
         return
-    if commands := leftovers(before, wanted):  # first, or an old shard would reconcile the objects of the new ones
+    if commands := leftovers(before, wanted):  # first, or an old Deployment would work on the same objects
         heading = "if the previous version is installed, first delete what is no longer needed:"
         click.echo("\n  ".join([heading, *commands]))
     if CERTIFICATE_FILE in wanted:

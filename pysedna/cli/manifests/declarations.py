@@ -15,7 +15,7 @@ from informers.rest.request import Backend
 from pysedna.cli.common import Failure
 from pysedna.cli.controller_module import ControllerModule
 from pysedna.cli.hints import crd_line, field_hints
-from pysedna.cli.manifests.objects import Declarations, Shard, shards
+from pysedna.cli.manifests.objects import Declarations, Instance, instances
 from pysedna.cli.manifests.options import Options
 from pysedna.cli.manifests.reconcilers import Owned
 from pysedna.cli.run import lease_name
@@ -26,9 +26,9 @@ from pysedna.controller.rbac.resources import GroupResource, Resources
 
 
 def declarations_of(module: ControllerModule, options: Options) -> Declarations:
-    """Return what the module declares, with the permissions of all shards."""
+    """Return what the module declares, with the permissions of all its Deployments."""
     crds = module.crds(warn_if_none=False)
-    managers = [_manager(module, options, shard) for shard in shards(options)]
+    managers = [_manager(module, options, instance) for instance in instances(options)]
     _warn_of_missing_crds(managers[0], crds)
     for hint in field_hints(managers[0], crds):
         click.echo(hint, err=True)
@@ -77,19 +77,18 @@ def _check_split_by_namespace(manager: Manager, resources: Resources) -> None:
         follows_manager = resources[controller.kind].namespaced and controller.cache.options.namespaces is None
         if controller.needs_leadership and not follows_manager:
             raise Failure(
-                f"--per-namespace: each shard would run the controller {controller.name} for the same objects, because "
-                f"{controller.kind[1]} is cluster-scoped or cached in fixed namespaces; use --selector instead"
+                f"--per-namespace: each Deployment would run the controller {controller.name} for the same objects, "
+                f"because {controller.kind[1]} is cluster-scoped or cached in fixed namespaces"
             )
 
 
-def _manager(module: ControllerModule, options: Options, shard: Shard) -> Manager:
-    """Return the manager that `pysedna run` creates in the pods of a shard."""
+def _manager(module: ControllerModule, options: Options, instance: Instance) -> Manager:
+    """Return the manager that `pysedna run` creates in the pods of an instance."""
     manager = Manager(
         Client(cast(Backend, _NoCluster(options.home))),
         name=options.name,
-        namespaces=shard.namespaces or None,
-        selector=shard.selector,
-        leader_election=LeaderElection(ObjectKey(options.home, lease_name(options.name, shard.namespaces))),
+        namespaces=instance.namespaces or None,
+        leader_election=LeaderElection(ObjectKey(options.home, lease_name(options.name, instance.namespaces))),
         http=None,
     )
     module.add_to(manager)

@@ -7,13 +7,11 @@ from __future__ import annotations
 
 import base64
 import hashlib
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import product
 from pathlib import PurePosixPath
 
-from informers import LabelSelector, ObjectKey, YAMLError, yaml
+from informers import ObjectKey, YAMLError, yaml
 from informers.objects.models import kind_of
 from informers.objects.views import Json
 from pysedna.cli.manifests import reconcilers
@@ -55,35 +53,25 @@ class Declarations:
 
 
 @dataclass(frozen=True, slots=True)
-class Shard:
-    """A Deployment and the objects that it reconciles. Without a selector and namespaces, that is all objects."""
+class Instance:
+    """A Deployment and the namespaces whose objects it reconciles. Without namespaces, that is all objects."""
 
     name: str
-    selector: str | None
     namespaces: tuple[str, ...]
 
 
-def shards(options: Options) -> list[Shard]:
-    """Return a shard per selector and, if the options ask for it, per namespace."""
+def instances(options: Options) -> list[Instance]:
+    """Return one instance or, if the options ask for it, one per namespace."""
     namespaces = tuple(sorted(set(options.namespaces)))
-    groups = [(namespace,) for namespace in namespaces] if options.per_namespace else [namespaces]
-    selectors: list[str | None] = [str(LabelSelector.parse(text)) for text in options.selectors]
-    scopes = list(product(groups, selectors or [None]))
-    texts = [f"{group[0] if options.per_namespace else ''} {selector or ''}" for group, selector in scopes]
-    names = ["-".join([options.name, *_words(text)]) for text in texts]
-    return [
-        Shard(name if len(name) <= _MAX_NAME and names.count(name) == 1 else _hashed(name, text), selector, group)
-        for name, text, (group, selector) in zip(names, texts, scopes, strict=True)
-    ]
+    if not options.per_namespace:
+        return [Instance(options.name, namespaces)]
+    return [Instance(_shortened(f"{options.name}-{namespace}"), (namespace,)) for namespace in namespaces]
 
 
-def _words(selector: str) -> list[str]:
-    """Return "shard", "not", "a" for "example.com/shard!=a"."""
-    return re.findall(r"[a-z0-9]+", re.sub(r"[-.\w]+/", "", selector).replace("!", " not ").lower())
-
-
-def _hashed(name: str, text: str) -> str:
-    return f"{name[: _MAX_NAME - 9].rstrip('-')}-{hashlib.sha256(text.encode()).hexdigest()[:8]}"
+def _shortened(name: str) -> str:
+    if len(name) <= _MAX_NAME:
+        return name
+    return f"{name[: _MAX_NAME - 9].rstrip('-')}-{hashlib.sha256(name.encode()).hexdigest()[:8]}"
 
 
 def files(declared: Declarations, options: Options, ca: bytes | None = None) -> dict[str, str]:
@@ -113,7 +101,7 @@ def files(declared: Declarations, options: Options, ca: bytes | None = None) -> 
         "namespace.yaml": [_namespace(options.home)] if options.install_namespace is None else [],
         "crds.yaml": crds,
         "rbac.yaml": rbac_manifests(declared.permissions, ObjectKey(options.home, options.name)),
-        "deployment.yaml": [_deployment(shard, declared, options) for shard in shards(options)],
+        "deployment.yaml": [_deployment(instance, declared, options) for instance in instances(options)],
         CERTIFICATE_FILE: list(_certificates(options)) if uses_cert_manager else [],
         "webhooks.yaml": [_service(options), *configurations] if declared.serves else [],
     }
@@ -193,15 +181,15 @@ def _namespace(name: str) -> Json:
     return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels}}
 
 
-def _deployment(shard: Shard, declared: Declarations, options: Options) -> Json:
-    labels = {_APP: options.name, _INSTANCE: shard.name}
+def _deployment(instance: Instance, declared: Declarations, options: Options) -> Json:
+    labels = {_APP: options.name, _INSTANCE: instance.name}
     spread = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway"}
     pod: Json = {
         "serviceAccountName": options.name,
         "terminationGracePeriodSeconds": 45,  # the preStop hook, 30 s for the workers, and the last events
         "securityContext": {"runAsNonRoot": True, "runAsUser": 65532, "seccompProfile": {"type": "RuntimeDefault"}},
         "topologySpreadConstraints": [{**spread, "labelSelector": {"matchLabels": labels}}],
-        "containers": [_container(shard, declared, options)],
+        "containers": [_container(instance, declared, options)],
     }
     if declared.serves:
         secret = options.tls_secret or _webhook_metadata(options)["name"]
@@ -209,7 +197,7 @@ def _deployment(shard: Shard, declared: Declarations, options: Options) -> Json:
     return {
         "apiVersion": "apps/v1",
         "kind": "Deployment",
-        "metadata": {"name": shard.name, "namespace": options.home, "labels": labels},
+        "metadata": {"name": instance.name, "namespace": options.home, "labels": labels},
         "spec": {
             "replicas": 2,
             "selector": {"matchLabels": labels},
@@ -218,7 +206,7 @@ def _deployment(shard: Shard, declared: Declarations, options: Options) -> Json:
     }
 
 
-def _container(shard: Shard, declared: Declarations, options: Options) -> Json:
+def _container(instance: Instance, declared: Declarations, options: Options) -> Json:
     # A cache may need the conversion webhook to sync, and the Service leads only to pods that are ready.
     ready = "/readyz/webhooks" if declared.conversions else "/readyz"
     container: Json = {
@@ -227,8 +215,7 @@ def _container(shard: Shard, declared: Declarations, options: Options) -> Json:
         "command": ["pysedna", "run", PurePosixPath(options.controller).name],
         "args": [
             f"--name={options.name}",
-            *(f"--namespace={namespace}" for namespace in shard.namespaces),
-            *([f"--selector={shard.selector}"] if shard.selector else []),
+            *(f"--namespace={namespace}" for namespace in instance.namespaces),
             f"--http=:{_HTTP_PORT}",
             "--log-format=json",
         ],

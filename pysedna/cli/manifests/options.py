@@ -4,13 +4,13 @@ import re
 
 import msgspec
 
-from informers import LabelSelector, SelectorError, yaml
+from informers import yaml
 from pysedna.cli.common import NAMESPACE
 from pysedna.cli.manager_options import SUBDOMAIN
 
 OPTIONS_FILE = "options.yaml"
 
-# A Service's name starts with a letter, and the name of a shard's Deployment needs room for a suffix.
+# A Service's name starts with a letter, and the name of a Deployment needs room for a suffix.
 _NAME = re.compile(r"[a-z]([-a-z0-9]{0,38}[a-z0-9])?")
 # Built-in ClusterRoles, kube-system, and the service account of every pod that names none.
 _RESERVED = ("admin", "cluster-admin", "edit", "view", "kube", "default")
@@ -29,7 +29,6 @@ class Options(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, for
     install_namespace: str | None = msgspec.field(default=None, name="install-namespace")
     namespaces: tuple[str, ...] = msgspec.field(default=(), name="namespace")
     per_namespace: bool = msgspec.field(default=False, name="per-namespace")
-    selectors: tuple[str, ...] = msgspec.field(default=(), name="selector")
     tls_secret: str | None = msgspec.field(default=None, name="tls-secret")
     ca_file: str | None = msgspec.field(default=None, name="ca-file")
 
@@ -43,7 +42,6 @@ class Options(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, for
                     raise ValueError(f"{option}: {name!r} is not a valid namespace name")
         if self.per_namespace and not self.namespaces:
             raise ValueError("--per-namespace needs --namespace")
-        _check_selectors(self.selectors)
         if (self.tls_secret is None) != (self.ca_file is None):
             raise ValueError("--tls-secret and --ca-file must be used together")
         if self.tls_secret is not None and not SUBDOMAIN.fullmatch(self.tls_secret):
@@ -66,15 +64,3 @@ def check_name(name: str, option: str) -> None:
         raise ValueError(f"{option}: expected a letter and at most 39 more of a-z, 0-9 and '-', got {name!r}")
     if name in _RESERVED:
         raise ValueError(f"{option}: {name!r} would replace an object of Kubernetes itself; choose another name")
-
-
-def _check_selectors(texts: tuple[str, ...]) -> None:
-    try:
-        selectors = [LabelSelector.parse(text) for text in texts]
-    except SelectorError as error:
-        raise ValueError(f"--selector: {error}") from error
-    for text, selector in zip(texts, selectors, strict=True):
-        if selector.empty:
-            raise ValueError(f"--selector: expected a label selector such as example.com/shard=a, got {text!r}")
-        if selectors.count(selector) > 1:
-            raise ValueError(f"--selector: {text!r} is given twice")

@@ -40,7 +40,6 @@ from pysedna.controller.reconcile.caches import get_live
 from pysedna.controller.reconcile.guarded_backend import is_held
 from pysedna.controller.reconcile.own_versions import OwnVersions
 from pysedna.controller.reconcile.request_pool import Task
-from pysedna.controller.reconcile.shard import Shard
 from pysedna.controller.util.ownership import add_finalizer, write_checked
 
 _log = logging.getLogger(__name__)
@@ -55,7 +54,6 @@ class Engine:
     name: str
     adopt: Adopt
     kinds: OwnedKinds
-    shard: Shard | None = None
     own_versions: OwnVersions = field(default_factory=OwnVersions)
 
     @property
@@ -276,10 +274,7 @@ class ChildWriter:
             raise OwnershipConflict(marks.explain_foreign_child(child, self.owner))
 
     def _send(self, kind: tuple[str, str], child: ChildId, write: Write) -> Object | None:
-        shard, resource, manager = self._engine.shard, self.resource(kind), self._engine.name
-        # The owner may have moved to another shard before our cache shows it. Do not write against that shard.
-        if shard is not None and (live := self.live_owner()) is not None and not shard.has(live):
-            raise Cancelled(f"the object has left the shard {shard.selector}")
+        resource, manager = self.resource(kind), self._engine.name
         version = write.body["metadata"]["resourceVersion"]
         if write.method == "delete":
             stored = self._delete(resource, child, write.body)
@@ -293,25 +288,12 @@ class ChildWriter:
             stored = resource.apply(write.body, field_manager=manager, force=True, field_validation="Ignore")
         if write.method == "delete" or stored is None or stored.resource_version != version:
             self._report(child, write)
-        if shard is not None and stored is not None and write.cause == plan.MISSING:
-            self._check_late_creation(shard, stored)
         return stored
 
     def _delete(self, resource: Resource, child: ChildId, body: Json) -> Object | None:
         uid, version = body["metadata"]["uid"], body["metadata"]["resourceVersion"]
         left = resource.delete(child.key, uid=uid, resource_version=version, propagation=body["propagation"])
         return left if left is not None and is_held(left) else None
-
-    def _check_late_creation(self, shard: Shard, child: Object) -> None:
-        """Delete a new child that the garbage collector does not know, if another shard has finalized the owner."""
-        if self._engine.finalizer in self.owner.obj.finalizers and not self.owner.can_be_referenced(child.namespace):
-            owner = self.live_owner()
-            if owner is None or (owner.deletion_timestamp is not None and not shard.has(owner)):
-                write = plan.deletion(child, "its owner was deleted while it was being created")
-                with suppress(NotFoundError):
-                    self._delete(self.resource((child.api_version, child.kind)), ChildId.of(child), write.body)
-                    self._report(ChildId.of(child), write)
-                raise Cancelled("the object has been deleted")
 
     def _report(self, child: ChildId, write: Write) -> None:
         self.log(logging.INFO, "%s %s (%s)", write.verb, child, write.cause)

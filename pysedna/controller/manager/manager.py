@@ -17,7 +17,7 @@ from functools import lru_cache, partial
 from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, Unpack, overload
 
-from informers import Event, LabelSelector, Object, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory
+from informers import Event, Object, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory
 from informers.cache.wait_for_sync import by_reason
 from informers.key import as_key
 from informers.metrics import PrometheusMetricsProvider as InformerMetrics
@@ -59,7 +59,6 @@ from pysedna.controller.reconcile.predicates import Predicate, owners
 from pysedna.controller.reconcile.references import NamedBy
 from pysedna.controller.reconcile.request_pool import RequestPool
 from pysedna.controller.reconcile.runtime import Lifespan, Runtime, Values, value_of
-from pysedna.controller.reconcile.shard import Shard, shard_name
 from pysedna.controller.reconcile.watches import CacheOptions, Owns, Watch, every_object, own_key, to_all_keys
 from pysedna.controller.reconciler import KeyReconciler, Reconcile, ReconcileResult, reconcile_function
 from pysedna.controller.tasks import ObjectTasks, TaskContext
@@ -135,9 +134,6 @@ class Manager:
     :param client: used for all requests; the manager does not close it
     :param name: labels logs and threads
     :param namespaces: the namespaces to cache; None means all. Cluster-scoped kinds are not affected
-    :param selector: makes the manager a shard, whose controllers reconcile only the objects with matching labels, such
-        as "example.com/shard=a". The name of its Lease gets a suffix that is derived from the selector. Controllers
-        with ``needs_leadership=False`` are not affected
     :param leader_election: without it, the manager acts at once
     :param http: "host:port" for /healthz, /readyz and /metrics; port 0 picks a free one, None disables them
     :param graceful_timeout: seconds to wait for runnables on shutdown; 0 does not wait, a negative number has no limit
@@ -146,7 +142,6 @@ class Manager:
     :param registry: for Prometheus metrics, by default a new one; two managers cannot share one
     :param reflector_config: how the caches list, watch and retry
     :param clock: for queues and the deadlines of reconciles; monotonic time by default
-    :raises SelectorError: `selector` is invalid
     :raises ValueError: `resync` is negative
     """
 
@@ -156,7 +151,6 @@ class Manager:
         *,
         name: str,
         namespaces: Sequence[str] | None = None,
-        selector: LabelSelector | str | None = None,
         leader_election: LeaderElection | None = None,
         http: str | None = "127.0.0.1:0",
         graceful_timeout: float = 30.0,
@@ -170,14 +164,9 @@ class Manager:
         expect(valid, "leader_election", "a LeaderElection or None", leader_election)
         expect(http is None or isinstance(http, str), "http", "'host:port' or None", http)
         expect(isinstance(graceful_timeout, int | float), "graceful_timeout", "a number of seconds", graceful_timeout)
-        expect(isinstance(selector, LabelSelector | str | None), "selector", 'a selector such as "a=b"', selector)
         expect(isinstance(resync, int | float), "resync", "a number of seconds", resync)
         if not resync >= 0:
             raise ValueError(f"resync must be at least 0 seconds, not {resync}")
-        parsed = LabelSelector.parse(str(selector or ""))
-        self._shard = None if parsed.empty else Shard(parsed)
-        if self._shard is not None and leader_election is not None:
-            leader_election = replace(leader_election, lock=shard_name(str(leader_election.lock), parsed))
         self.client = client
         self.name = name
         self.registry = registry if registry is not None else CollectorRegistry()
@@ -309,7 +298,7 @@ class Manager:
             then. "controlled" takes only the objects whose controller reference names the owner
         :param former_finalizers: those of an earlier operator, which count as that of this reconciler
         :param report_status: False adds nothing to the status, if it belongs to another program or has its own rules
-        :param forget: called instead of `reconcile` with the key of an object that is gone or has left the shard, to
+        :param forget: called instead of `reconcile` with the key of an object that is gone or has left the cache, to
             drop what this process holds for it. It needs no finalizer, and may be called for a key that never existed
         :param while_paused: called instead of `reconcile` while the object `is_paused`, to say so in a status that has
             its own rules. It should change nothing else
@@ -321,8 +310,7 @@ class Manager:
         :raises ManagerStopped: the manager is stopping or has stopped
         :raises ValueError: `name` is not a label value, or `owns` has a kind twice
         """
-        shard = self._shard if options.get("needs_leadership", True) else None
-        own, owned = _own_watch(kind, predicates, cache, shard), check_owns(_as_owns(owns))
+        own, owned = _own_watch(kind, predicates, cache), check_owns(_as_owns(owns))
         function = reconcile_function(reconcile, "reconcile", "object")
         cleanup = finalize and reconcile_function(finalize, "finalize", "object")
         name = name or default_name(kind, self.name)
@@ -332,9 +320,7 @@ class Manager:
             name, kind, function, cleanup, owned, adopt, former_finalizers, report_status, forget, paused
         )
         with self._adding(name, watches, options):
-            handler = ObjectReconciler(
-                spec, own, cache_of=self._cache, clock=self._clock, verdicts=self._verdicts, shard=shard
-            )
+            handler = ObjectReconciler(spec, own, cache_of=self._cache, clock=self._clock, verdicts=self._verdicts)
             controller = self._add_controller(name, handler, [*handler.watches, *watches], owned, options)
             handler.attach(controller)
         # A standby has the same objects in its cache. It reports 0, so that the sum over all replicas is right.
@@ -378,11 +364,10 @@ class Manager:
         """
         function = reconcile_function(reconcile)
         options["workers"] = _workers(options.get("workers"), function)
-        shard = self._shard if options.get("needs_leadership", True) else None
-        own, owned = _own_watch(kind, predicates, cache, shard), _as_owns(owns)
+        own, owned = _own_watch(kind, predicates, cache), _as_owns(owns)
         with self._adding(name, watches, options):
             sources = [own, *(self._watch_children(child, kind) for child in owned), *watches]
-            handler = KeyReconciler(function, self._cache(own), shard)
+            handler = KeyReconciler(function)
             return self._add_controller(name, handler, sources, owned, options)
 
     @overload
@@ -402,7 +387,7 @@ class Manager:
     ) -> None:
         """Keep ``function(obj, context)`` running for each object, on the leader only, like a daemon of kopf.
 
-        It is stopped when the object is paused, is being deleted or leaves the shard, and when the manager stops or
+        It is stopped when the object is paused, is being deleted or leaves the cache, and when the manager stops or
         loses the lease. That needs no finalizer. After a change outside the metadata and the status, it is restarted.
         An `async` function is cancelled; a plain one has a thread, and must return when `context.stop` is set.
 
@@ -415,7 +400,7 @@ class Manager:
         :raises DuplicateName: the kind already has a task with a function of this name
         :raises ManagerStopped: the manager is stopping or has stopped
         """
-        own, work = _own_watch(kind, (), cache, self._shard), reconcile_function(function, "function", "object")
+        own, work = _own_watch(kind, (), cache), reconcile_function(function, "function", "object")
         named = function.func if isinstance(function, partial) else function
         name = f"{default_name(kind, self.name)}/{getattr(named, '__name__', type(named).__name__)}"
 
@@ -946,12 +931,10 @@ def _workers(given: int | None, function: object) -> int:
     return _ASYNC_WORKERS if inspect.iscoroutinefunction(function) else 1
 
 
-def _own_watch(kind: Kind, predicates: Sequence[Predicate], cache: CacheOptions | None, shard: Shard | None) -> Watch:
+def _own_watch(kind: Kind, predicates: Sequence[Predicate], cache: CacheOptions | None) -> Watch:
     expect(is_kind(kind), "kind", KIND, kind)
     expect(isinstance(cache, CacheOptions | None), "cache", "CacheOptions or None", cache)
     cache = cache or CacheOptions()
-    if shard is not None:
-        cache = replace(cache, labels=shard.narrow(cache.labels))
     return Watch(kind, own_key, predicates, **cache.keywords())
 
 

@@ -29,7 +29,6 @@ from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import Cache, get_live
 from pysedna.controller.reconcile.controller import Controller
 from pysedna.controller.reconcile.result import Result
-from pysedna.controller.reconcile.shard import Shard
 from pysedna.controller.reconcile.watches import Watch
 from workqueue import Clock
 
@@ -56,16 +55,15 @@ class ObjectReconciler:
         cache_of: Callable[[Watch], Cache],
         clock: Clock,
         verdicts: Verdicts,
-        shard: Shard | None,
     ) -> None:
         self.spec, self.owns = spec, spec.owns
-        self._cache, self._shard = cache_of(own), shard
+        self._cache = cache_of(own)
         self._paused_index = f"{_PAUSED}-{spec.name}"
         self._cache.informer.add_index(self._paused_index, lambda obj: [_PAUSED] if is_paused(obj) else [])
         kinds = OwnedKinds(spec.name, spec.owns, self._cache, adopt=bool(spec.adopt), cache_of=cache_of)
         fields = status.REPORTED_FIELDS if spec.reports_status else ()
-        engine = Engine(spec.name, spec.adopt, kinds, shard)
-        statuses = StatusWriter(spec.name, fields, engine.own_versions, custom=is_custom(spec.kind), shard=shard)
+        engine = Engine(spec.name, spec.adopt, kinds)
+        statuses = StatusWriter(spec.name, fields, engine.own_versions, custom=is_custom(spec.kind))
         verdicts.selects[spec.name] = self._cache.selects
         self._shared = Shared(spec, engine, statuses, verdicts)
         self._records: dict[ObjectKey, Record] = {}
@@ -123,7 +121,7 @@ class ObjectReconciler:
         obj = cache.informer.lister.get(key)
         if obj is not None and cache.options.is_partial:
             obj = get_live(attempt.client.resource(cache.kind), key)  # the function expects all of it
-        return obj if obj is not None and (self._shard is None or self._shard.has(obj)) else None
+        return obj
 
     def _forget_unless(self, key: ObjectKey, current: Object | None) -> None:
         """Drop all that is remembered for `key`, unless it is about `current`."""

@@ -241,13 +241,12 @@ class Run:
         draft.base, draft.before = change.new, after
 
     def _update_status(self, update: Callable[[Any], None]) -> bool:
-        writer, shard, seen = self._children.writer, self._shared.engine.shard, self._children.owner.obj
+        writer, seen = self._children.writer, self._children.owner.obj
         written = False
 
         def write(resource: Resource, current: Object) -> Object:
             nonlocal written
-            is_same = (current.generation, current.deletion_timestamp) == (seen.generation, seen.deletion_timestamp)
-            if not is_same or (shard is not None and not shard.has(current)):
+            if (current.generation, current.deletion_timestamp) != (seen.generation, seen.deletion_timestamp):
                 raise Cancelled("the object has changed")
             subject = Subject(current, self._spec.kind)
             update(subject.model)

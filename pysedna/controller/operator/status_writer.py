@@ -20,7 +20,6 @@ from pysedna.controller.operator import status
 from pysedna.controller.operator.status import Report
 from pysedna.controller.reconcile.caches import get_live
 from pysedna.controller.reconcile.own_versions import OwnVersions
-from pysedna.controller.reconcile.shard import Shard
 from pysedna.controller.util.changes import content_of, merge_patch, rebase, with_changes
 
 _log = logging.getLogger(__name__)
@@ -80,12 +79,10 @@ def is_temporary(error: Exception) -> bool:
 class StatusWriter:
     """Writes the statuses for one reconciler. `fields` are those of `status.REPORTED_FIELDS` that it reports."""
 
-    def __init__(
-        self, name: str, fields: Collection[str], versions: OwnVersions, *, custom: bool, shard: Shard | None
-    ) -> None:
+    def __init__(self, name: str, fields: Collection[str], versions: OwnVersions, *, custom: bool) -> None:
         self.fields = frozenset(fields)
         """Loses the fields that the schema turns out not to allow."""
-        self._name, self._custom, self._shard = name, custom, shard
+        self._name, self._custom = name, custom
         self._versions = versions
 
     def write(self, draft: Draft, change: Change, report: Reporter | None, client: Client) -> None:
@@ -171,7 +168,7 @@ class StatusWriter:
                 return
             except (ConflictError, NotFoundError):
                 live = get_live(resource, current.key)
-                if live is None or live.uid != current.uid or (self._shard is not None and not self._shard.has(live)):
+                if live is None or live.uid != current.uid:
                     return
                 if not version:
                     raise

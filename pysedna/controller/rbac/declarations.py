@@ -79,7 +79,7 @@ def controller_permits(
         # `Context.get` asks the server what a cache cannot answer, and reveals no more than `list` does.
         yield for_selected(watch.kind, watch, ["list", "watch"] if watch.metadata_only else ["get", "list", "watch"])
     namespaced = resources[own.kind].namespaced
-    yield for_selected(own.kind, own, ["get"])  # after a conflict, and to tell a move to another shard from a deletion
+    yield for_selected(own.kind, own, ["get"])  # after a conflict
     yield Permit(_EVENT, _RECORD, own.namespaces if namespaced else "default")
     if any(resources[child.kind].namespaced or not namespaced for child in owns):
         # The admission plugin OwnerReferencesPermissionEnforcement requires it for blockOwnerDeletion.

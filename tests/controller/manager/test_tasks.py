@@ -39,7 +39,7 @@ Json = dict[str, Any]
 
 
 def app(name: str = "a", **metadata: object) -> Json:
-    metadata = {"name": name, "namespace": "default", "labels": {"shard": "1"}, **metadata}
+    metadata = {"name": name, "namespace": "default", "labels": {"tier": "1"}, **metadata}
     return {"apiVersion": APP[0], "kind": APP[1], "metadata": metadata, "spec": {"url": "first"}}
 
 
@@ -72,7 +72,7 @@ class Follower:
 STYLES = pytest.mark.parametrize("style", ["plain", "coroutine"])
 ENDINGS: dict[str, Callable[[Client], object]] = {
     "deleted": lambda client: client.resource(APP).delete(KEY),
-    "moved": lambda client: client.resource(APP).patch(KEY, {"metadata": {"labels": {"shard": "2"}}}),
+    "relabeled": lambda client: client.resource(APP).patch(KEY, {"metadata": {"labels": {"tier": "2"}}}),
 }
 
 
@@ -83,8 +83,8 @@ def test_a_task_ends_when_its_object_is_deleted(
     run: RunManager, style: str, ending: str, finalizers: list[str]
 ) -> None:
     client, follower = FakeClient(app(finalizers=finalizers)), Follower()
-    manager = Manager(client, name="m", http=None, selector="shard=1")
-    manager.task(APP, getattr(follower, style))
+    manager = Manager(client, name="m", http=None)
+    manager.task(APP, getattr(follower, style), cache=CacheOptions(labels="tier=1"))
     with run(manager):
         assert follower.next() == "start first"
         assert client.resource(APP).get(KEY)["metadata"].get("finalizers", []) == finalizers

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from informers import LabelSelector, Object, SharedInformerFactory
+from informers import Object, SharedInformerFactory
 from informers.objects.models import kind_of
 from pysedna.controller import Cancelled, Manager, OwnershipConflict, Owns, Watch
 from pysedna.controller.children.child_set import ChildSet
@@ -17,7 +17,6 @@ from pysedna.controller.children.retention import Stored, deletion_order, to_fin
 from pysedna.controller.children.writer import Engine
 from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import Cache
-from pysedna.controller.reconcile.shard import Shard
 from pysedna.controller.reconcile.watches import own_key
 from pysedna.testing import FakeClient, reconcile_once
 from tests.support.waiting import TIMEOUT
@@ -29,7 +28,7 @@ CHILD: dict[str, Any] = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"
 CHANGED = {**CHILD, "data": {"a": "b"}}
 
 
-def snapshot(client: FakeClient, owner: Object, shard: Shard | None = None) -> ChildSet:
+def snapshot(client: FakeClient, owner: Object) -> ChildSet:
     """Return the children of `owner` with a cache that is no longer updated."""
     with SharedInformerFactory(client) as factory:
 
@@ -38,7 +37,7 @@ def snapshot(client: FakeClient, owner: Object, shard: Shard | None = None) -> C
 
         kinds = OwnedKinds("test", [Owns(MAP)], cache_of(Watch(MAP, own_key)), adopt=False, cache_of=cache_of)
         factory.wait_for_sync(timeout=TIMEOUT)
-    return ChildSet(Engine("test", False, kinds, shard), owner, Memory(owner.uid, FakeClock()), Attempt(client))
+    return ChildSet(Engine("test", False, kinds), owner, Memory(owner.uid, FakeClock()), Attempt(client))
 
 
 @pytest.fixture
@@ -108,20 +107,6 @@ def test_a_mistake_is_explained_before_anything_is_written(
         children.apply([given], prune=True)
     children.prune()
     assert len(client.writes) == writes
-
-
-@pytest.mark.parametrize("given", [[], [CHANGED]])
-def test_the_child_of_an_owner_that_has_left_the_shard_is_not_touched(
-    client: FakeClient, children: ChildSet, given: list[Any]
-) -> None:
-    stale = snapshot(client, children.owner.obj, Shard(LabelSelector.parse("!shard")))
-    client.resource(MAP).patch("default/owner", {"metadata": {"labels": {"shard": "b"}}})
-    before = client.stored(*MAP)
-    if not given:
-        stale.apply([[]], prune=True)
-    with pytest.raises(Cancelled, match="has left the shard"):
-        stale.apply([given], prune=True) if given else stale.prune()
-    assert client.stored(*MAP) == before
 
 
 def test_a_new_webhook_waits_for_the_objects_whose_definition_is_being_established() -> None:

@@ -23,7 +23,6 @@ from pysedna.controller import (
     rbac_manifests,
 )
 from pysedna.controller.rbac.permission import allows, policy_rules
-from pysedna.controller.reconcile.shard import shard_name
 from pysedna.testing import FakeClient
 
 SECRET, NODE, DEPLOYMENT = ("v1", "Secret"), ("v1", "Node"), ("apps/v1", "Deployment")
@@ -153,11 +152,6 @@ def test_the_lease_is_limited_to_its_name_except_for_its_creation() -> None:
         "get,watch,update leases [lock] in system",
         f"{EVENTS} in system",
     }
-
-
-def test_a_shard_may_use_its_own_lease_only() -> None:
-    rules = derived(lambda manager: None, leader_election=LeaderElection("system/lock"), selector="shard=a")
-    assert f"get,watch,update leases [{shard_name('lock', 'shard=a')}] in system" in rules
 
 
 def test_a_definition_decides_the_resource_name_and_the_scope() -> None:
