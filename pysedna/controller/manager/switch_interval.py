@@ -30,6 +30,15 @@ def _gil_wait() -> float:
     return time.monotonic() - started
 
 
+def _core_wait() -> float:
+    """Return the seconds that this thread has spent waiting for a core, or 0 if the system does not report them."""
+    try:
+        with open("/proc/thread-self/schedstat", "rb", buffering=0) as file:
+            return int(file.read(100).split()[1]) / 1e9
+    except (OSError, IndexError, ValueError):
+        return 0.0
+
+
 class SwitchInterval:
     """Adjusts `sys.setswitchinterval`. A context manager that restores the default.
 
@@ -37,8 +46,8 @@ class SwitchInterval:
     interval itself.
     """
 
-    def __init__(self, gil_wait: Callable[[], float] = _gil_wait) -> None:
-        self._gil_wait = gil_wait
+    def __init__(self, gil_wait: Callable[[], float] = _gil_wait, core_wait: Callable[[], float] = _core_wait) -> None:
+        self._gil_wait, self._core_wait = gil_wait, core_wait
         self._short_until: float | None = None
 
     def __enter__(self) -> Self:
@@ -54,10 +63,19 @@ class SwitchInterval:
         self._restore()
         if threading.current_thread() is not threading.main_thread() or not _has_switch_interval(_DEFAULT):
             return
-        if all(self._gil_wait() >= _LONG_WAIT for _ in range(_PROBES)):
+        if self._is_thread_computing():
             _log.debug("a thread is computing: the switch interval is %g s for the next %g s", _SHORT, _HOLD)
             sys.setswitchinterval(_SHORT)
             self._short_until = now + _HOLD
+
+    def _is_thread_computing(self) -> bool:
+        before, total = self._core_wait(), 0.0
+        for _ in range(_PROBES):
+            if (wait := self._gil_wait()) < _LONG_WAIT:
+                return False
+            total += wait
+        # On an overloaded node the waits are long too, but a short interval would only add to the load.
+        return total - (self._core_wait() - before) >= _PROBES * _LONG_WAIT
 
     def _restore(self) -> None:
         if self._short_until is not None and _has_switch_interval(_SHORT):

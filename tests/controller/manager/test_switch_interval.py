@@ -30,14 +30,21 @@ def default_interval(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     ids=["a thread computes", "idle", "garbage collections", "busy workers"],
 )
 def test_only_repeated_long_waits_shorten_the_interval(waits: list[float], expected: object) -> None:
-    with SwitchInterval(Mock(side_effect=waits)) as interval:
+    with SwitchInterval(Mock(side_effect=waits), lambda: 0.0) as interval:
         interval.adjust(0.0)
         assert sys.getswitchinterval() == expected
     assert sys.getswitchinterval() == DEFAULT
 
 
+@pytest.mark.parametrize(("for_a_core", "expected"), [(0.0095, DEFAULT), (0.005, SHORT)], ids=["only", "also"])
+def test_waiting_for_a_core_does_not_count(for_a_core: float, expected: object) -> None:
+    with SwitchInterval(lambda: 0.01, Mock(side_effect=[7.0, 7.0 + 12 * for_a_core])) as interval:
+        interval.adjust(0.0)
+        assert sys.getswitchinterval() == expected
+
+
 def test_the_default_returns_when_the_computation_has_ended() -> None:
-    interval = SwitchInterval(Mock(side_effect=[0.005] * 24 + [0.0003]))
+    interval = SwitchInterval(Mock(side_effect=[0.005] * 24 + [0.0003]), lambda: 0.0)
     for now, expected in [(0.0, SHORT), (1.9, SHORT), (2.0, SHORT), (3.9, SHORT), (4.0, DEFAULT)]:
         interval.adjust(now)
         assert sys.getswitchinterval() == expected
@@ -45,7 +52,7 @@ def test_the_default_returns_when_the_computation_has_ended() -> None:
 
 @pytest.mark.parametrize("already_short", [False, True])
 def test_an_interval_that_the_program_has_chosen_stays(already_short: bool) -> None:
-    with SwitchInterval(lambda: 1.0) as interval:
+    with SwitchInterval(lambda: 1.0, lambda: 0.0) as interval:
         if already_short:
             interval.adjust(0.0)
         sys.setswitchinterval(0.004)
