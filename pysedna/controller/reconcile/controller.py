@@ -52,7 +52,7 @@ from pysedna.controller.reconcile.request_pool import RunAll, one_by_one
 from pysedna.controller.reconcile.result import Decision, Ending, Requeue, Result, decide
 from pysedna.controller.reconcile.resync import Resync
 from pysedna.controller.reconcile.runtime import Runtime
-from pysedna.controller.reconcile.watches import LOW_PRIORITY, Watch, describe, event_handler, own_key, priority
+from pysedna.controller.reconcile.watches import LOW_PRIORITY, Watch, describe, event_handler, own_key
 from workqueue import Clock, ShutDown, Statistics, WorkQueue
 
 if TYPE_CHECKING:
@@ -189,7 +189,7 @@ class Controller:
 
         :param key: the object to reconcile
         :param after: seconds to wait first
-        :param priority: higher ones come first; changes have 0, initial objects `LOW_PRIORITY`
+        :param priority: higher ones come first; changes have 0, unchanged objects `LOW_PRIORITY`
         """
         expect(isinstance(key, ObjectKey), "key", "an ObjectKey", key)
         _log.debug("%s %s: queued by enqueue(), due in %g s", self.name, key, after)
@@ -277,16 +277,16 @@ class Controller:
         if not (mapped := watch.map is not own_key):
             watch = replace(watch, observers=[*watch.observers, self._observe])
 
-        def enqueue(key: ObjectKey, event: Event) -> None:
+        def enqueue(key: ObjectKey, event: Event, priority: int) -> None:
             # If the cache lacks the object only because it is behind, the object's own event will queue the key.
             if mapped and not (self.cache.has(key) if self._selected_only else self.cache.covers(key)):
                 return
             if _log.isEnabledFor(logging.DEBUG):
                 _log.debug("%s %s: queued because %s", self.name, key, describe(watch, event))
             if self._event_delay is not None and (delay := self._event_delay(key, event)) > 0:
-                self.queue.add_after(key, delay, priority=priority(event))
+                self.queue.add_after(key, delay, priority=priority)
             else:
-                self.queue.add(key, priority=priority(event))
+                self.queue.add(key, priority=priority)
 
         return event_handler(watch, enqueue)
 

@@ -1,12 +1,12 @@
 """Maps the events of informers to the keys that a controller queues, and to their priority. Pure functions.
 
-Initial events and updates without a change get a low priority, so that a restart or a relist of thousands of objects
+Work that arrives in bulk gets a lower priority, so that a restart, a relist or a Secret that thousands of objects name
 does not delay the object that has just changed.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 from typing import Any, cast
 
@@ -18,6 +18,8 @@ from pysedna.controller.reconcile.references import NamedBy
 
 ALL_NAMESPACES = ""  # as metav1.NamespaceAll
 LOW_PRIORITY = -100
+_BULK_PRIORITY = -50  # after single changes, but before the objects that have probably not changed
+_FEW_KEYS = 10  # an event that maps to more keys is bulk work
 Map = Callable[[Object], Iterable[ObjectKey]]
 
 
@@ -160,8 +162,8 @@ def to_all_keys(watch: Watch, keys: Callable[[], Iterable[ObjectKey]]) -> Watch:
     return replace(watch, map=lambda obj: keys(), predicates=predicates)
 
 
-def event_handler(watch: Watch, enqueue: Callable[[ObjectKey, Event], None]) -> Callable[[Event], None]:
-    """Return an event handler that passes the keys to reconcile to `enqueue`, in order and without duplicates."""
+def event_handler(watch: Watch, enqueue: Callable[[ObjectKey, Event, int], None]) -> Callable[[Event], None]:
+    """Return an event handler that calls `enqueue` once per key to reconcile, with the event and the priority."""
     to_keys = cast(Map, watch.map)  # the manager has bound a `NamedBy`
 
     def on_event(event: Event) -> None:
@@ -171,11 +173,14 @@ def event_handler(watch: Watch, enqueue: Callable[[ObjectKey, Event], None]) -> 
             if not predicate(event):
                 return
         if to_keys is own_key:  # the usual case: both states have the same key
-            enqueue(event.object.key, event)
+            is_initial = event.reason is Reason.INITIAL
+            enqueue(event.object.key, event, initial_priority(event.object) if is_initial else priority(event))
             return
         objects = [obj for obj in (event.old, event.new) if obj is not None]
-        for key in dict.fromkeys(key for obj in objects for key in to_keys(obj)):
-            enqueue(key, event)
+        keys = dict.fromkeys(key for obj in objects for key in to_keys(obj))
+        level = priority(event) if len(keys) <= _FEW_KEYS else min(priority(event), _BULK_PRIORITY)
+        for key in keys:
+            enqueue(key, event, level)
 
     return on_event
 
@@ -184,6 +189,26 @@ def describe(watch: Watch, event: Event) -> str:
     """Describe `event` for the log: "v1 Pod ns/web-0 was updated (watch)"."""
     verb = {EventType.ADD: "added", EventType.UPDATE: "updated", EventType.DELETE: "deleted"}[event.type]
     return f"{' '.join(kind_of(watch.kind))} {event.object.key} was {verb} ({event.reason.value})"
+
+
+def initial_priority(obj: Object) -> int:
+    """Return the priority of an object that a controller finds when it starts: 0 if it has changed in the meantime.
+
+    An edit shows as a generation that the status has not observed. An object without a status is either new or of a
+    kind that has none, so it comes in between.
+    """
+    if obj.deletion_timestamp is not None:
+        return 0
+    if not obj.generation:
+        return LOW_PRIORITY
+    status = obj.get("status")
+    if not status or not isinstance(status, Mapping):
+        return _BULK_PRIORITY
+    conditions = status.get("conditions")
+    for report in (status, *(conditions if isinstance(conditions, Sequence) else ())):
+        if isinstance(report, Mapping) and isinstance(observed := report.get("observedGeneration"), int):
+            return 0 if observed < obj.generation else LOW_PRIORITY
+    return LOW_PRIORITY
 
 
 def priority(event: Event) -> int:

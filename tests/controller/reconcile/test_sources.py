@@ -18,7 +18,7 @@ def by_label(obj: Any) -> list[ObjectKey]:
 
 def requests(watch: Watch, event: Any) -> list[ObjectKey]:
     keys: list[ObjectKey] = []
-    event_handler(watch, lambda key, _: keys.append(key))(event)
+    event_handler(watch, lambda key, *_: keys.append(key))(event)
     return keys
 
 
