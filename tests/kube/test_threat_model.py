@@ -412,14 +412,12 @@ def test_node_cannot_report_the_stage_of_another_node(
     def result(name: str) -> Json:
         return {"phase": "train", "status": "completed", "output": {"models": [{"url": f"/output/train/1/{name}"}]}}
 
-    dataset, job, cloud = tenant.dataset(), tenant.job("LifelongLearningJob"), new_tenant().node
+    cloud = new_tenant().node
+    dataset, job = tenant.dataset(), tenant.job("LifelongLearningJob", nodeName=cloud)
     pods = tenant.admin.resource("v1", "Pod")
     with manager.connect(tenant.node) as node, manager.connect(cloud) as trainer:
         send(node, job, training_input())
-        (pod,) = eventually(lambda: pods.list(namespace=tenant.namespace).items)
-        binding = json.dumps({"metadata": {"name": pod.name}, "target": {"name": cloud}}).encode()
-        path = f"/api/v1/namespaces/{pod.namespace}/pods/{pod.name}/binding"
-        tenant.admin.raw("POST", path, body=binding, headers={"Content-Type": "application/json"})
+        eventually(lambda: pods.list(namespace=tenant.namespace).items)
         send(node, job, result("forged"))
         send(node, dataset, {"numberOfSamples": 77})
         tenant.wait_for('"numberOfSamples": 77', dataset)  # so the forged result has arrived first
