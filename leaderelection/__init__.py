@@ -2,7 +2,7 @@
 
 `LeaderElector` runs a worker while its process is the leader; `Config` holds the durations and computes what they
 guarantee; `LeaseLock` stores the record in the same format as client-go. The rules are in `leaderelection.core`, which
-does no I/O and starts no threads.
+does no I/O and starts no threads. With a `ShardElector`, all replicas work, each on its share of the keys.
 
 .. code-block:: python
 
@@ -40,9 +40,13 @@ from leaderelection.errors import (
 from leaderelection.fencing import fenced_update
 from leaderelection.leadership import ElectionEvent, ElectionEventType, Leadership
 from leaderelection.lock import Changes, LeaseLock, Lock, MemoryLock, WatchableLock
+from leaderelection.shard_elector import Assignment, ShardElector
+from leaderelection.shards import BUCKETS, bucket_of
 
 __all__ = [
+    "BUCKETS",
     "AlreadyRunning",
+    "Assignment",
     "Changes",
     "Config",
     "ElectionConfigError",
@@ -61,10 +65,12 @@ __all__ = [
     "NotLeading",
     "NotRenewed",
     "Record",
+    "ShardElector",
     "Superseded",
     "Version",
     "WatchableLock",
     "WorkerFailed",
     "WorkerStuck",
+    "bucket_of",
     "fenced_update",
 ]

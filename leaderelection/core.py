@@ -31,7 +31,7 @@ from typing import NamedTuple
 
 from leaderelection.config import Config
 
-__all__ = ["ElectorCore", "FencingToken", "Record", "Term", "Version", "Write", "version_number"]
+__all__ = ["ElectorCore", "FencingToken", "Record", "Term", "Version", "Write", "token_of", "version_number"]
 
 _REMEMBERED_WRITES = 16
 
@@ -65,10 +65,13 @@ class Record:
     """Set by the lock; empty in a record to write."""
     origin: object = field(default=None, compare=False, repr=False)
     """Private to the lock, which gets it back when this record is replaced."""
+    table: str = ""
+    """Which replica holds which buckets, as written by a `ShardElector`; empty in leader election."""
 
     def __post_init__(self) -> None:
-        if not isinstance(self.holder, str):
-            raise TypeError(f"holder must be a str, not {self.holder!r}")
+        for name in ("holder", "table"):
+            if not isinstance(value := getattr(self, name), str):
+                raise TypeError(f"{name} must be a str, not {value!r}")
         if not isinstance(self.transitions, int):
             raise TypeError(f"transitions must be an int, not {self.transitions!r}")
         for name in ("lease_duration", "acquire_time", "renew_time"):
@@ -308,13 +311,13 @@ class ElectorCore:
         if term is not None:
             if term.number == record.transitions:
                 if record.version.uid != term.token.lease_uid:
-                    term.token = _token(record)
+                    term.token = token_of(record)
                 if record.renew_time >= (term.record.renew_time or 0):
                     term.record = record  # otherwise the read was outdated
                 term.deadline = max(term.deadline, deadline)
         elif self._candidate and write.acquires and record.transitions > self._last_term_led and now < deadline:
             self.loss = ""
-            self.term = Term(record.transitions, deadline, _token(record), record)
+            self.term = Term(record.transitions, deadline, token_of(record), record)
         else:
             return False
         self._last_confirmed = max(self._last_confirmed, record.renew_time)
@@ -365,6 +368,7 @@ def version_number(version: str) -> int:
     return int(version) if version.isdecimal() and len(version) <= 20 else 0
 
 
-def _token(record: Record) -> FencingToken:
+def token_of(record: Record) -> FencingToken:
+    """Return the fencing token of a term that starts with the stored `record`."""
     number = version_number(record.version.resource_version)
     return FencingToken(number, record.transitions, record.version.uid)

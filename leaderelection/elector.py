@@ -45,7 +45,6 @@ if TYPE_CHECKING:
 __all__ = ["LeaderElector"]
 
 _log = logging.getLogger(__name__)
-_RELEASE_ATTEMPTS = 3
 _RELEASE_SPREAD = 0.25  # seconds over which candidates spread their attempts after a release
 
 
@@ -87,6 +86,9 @@ class LeaderElector:
     :raises ElectionConfigError: if `config`, `identity` or `worker_timeout` is invalid, see `Config.validate`
     """
 
+    _core_type = ElectorCore
+    _release_attempts = 3
+
     def __init__(
         self,
         lock: Lock,
@@ -123,7 +125,7 @@ class LeaderElector:
         self._rng = random.Random() if rng is None else rng
         self._report = Reporter(self.name, identity, on_event=on_event, on_new_leader=on_new_leader, metrics=metrics)
         self._watcher = ReleaseWatcher(lock, self.name, self._on_lock_change)
-        self._core = ElectorCore(identity, config)
+        self._core = self._core_type(identity, config)
         self._changed = threading.Condition()  # guards the core and everything below
         self._running = False
         self._attempting = False
@@ -135,13 +137,14 @@ class LeaderElector:
         self._failed_attempts = 0
         self._last_error = ""  # of the last attempt; empty if it succeeded
         self._released_at = math.inf  # when to respond to a release that the watcher saw
+        self._renew_at = math.inf  # when to renew ahead of the retry period
         self._set_leading(False)
         after_fork(self, LeaderElector._after_fork)
 
     def _after_fork(self) -> None:
         """Forget the parent's term and writes, so that the child neither leads, renews nor releases."""
         self._changed = threading.Condition()
-        self._core = ElectorCore(self.identity, self.config)
+        self._core = self._core_type(self.identity, self.config)
         self._working = False
 
     # -- status ------------------------------------------------------------------------------------------------------
@@ -256,10 +259,10 @@ class LeaderElector:
                     return
                 self._clock.wait(self._changed, min(at - now, WAKE_INTERVAL))
 
-    def _on_lock_change(self, released: bool) -> None:
+    def _on_lock_change(self, record: Record) -> None:
         """Make the next attempt soon if the lock was released, or as planned if another candidate was faster."""
         with self._changed:
-            delay = _RELEASE_SPREAD * self._rng.random() if released else math.inf
+            delay = math.inf if record.holder else _RELEASE_SPREAD * self._rng.random()
             self._released_at = self._clock.now() + delay
             self._changed.notify_all()
 
@@ -355,11 +358,15 @@ class LeaderElector:
             self._changed.notify_all()
 
     def _renew(self) -> None:
-        next_at = self._clock.now() + self.config.retry_period
+        next_at, retry_after = self._clock.now() + self.config.retry_period, 0.0
         while True:
             with self._changed:
-                while self._attempting and self._core.term is not None and (now := self._clock.now()) < next_at:
-                    self._clock.wait(self._changed, min(next_at - now, WAKE_INTERVAL))
+                while self._attempting and self._core.term is not None:
+                    left = (next_at if retry_after else min(next_at, self._renew_at)) - self._clock.now()
+                    if left <= 0:
+                        break
+                    self._clock.wait(self._changed, min(left, WAKE_INTERVAL))
+                self._renew_at = math.inf
                 if not self._attempting or self._core.term is None:
                     return
                 next_at = self._clock.now() + self.config.retry_period
@@ -400,13 +407,17 @@ class LeaderElector:
                 write = core.on_read(record, self._clock.now(), _wall())
             if write is not None:
                 self._write(write)
+        except LockConflict as error:
+            self._on_conflict(error)
         except Exception as error:  # noqa: BLE001 - any exception of a lock is a failed attempt, which is repeated
             self._report.attempt_failed(error)
-            if not isinstance(error, LockConflict):
-                self._failed_attempts += 1
-                self._last_error = describe(error)
+            self._failed_attempts += 1
+            self._last_error = describe(error)
             return error.retry_after if isinstance(error, LockError) else 0.0
         return 0.0
+
+    def _on_conflict(self, error: LockConflict) -> None:
+        self._report.attempt_failed(error)
 
     def _write(self, write: Write) -> None:
         timeout = self._timeout()
@@ -445,7 +456,7 @@ class LeaderElector:
         if not self._release_on_stop or not self._core.may_hold():
             return
         until = self._clock.now() + self.config.attempt_timeout
-        for _ in range(_RELEASE_ATTEMPTS):
+        for _ in range(self._release_attempts):
             left = until - self._clock.now()
             if left <= 0:
                 break
@@ -501,10 +512,10 @@ class LeaderElector:
             self._set_leading(False)
             if loss:
                 calls.append(partial(self._report.lost, leadership.number, loss))
-        seen = self._core.observed
-        if seen is not None and self._core.holder and self._announced != (seen.holder, seen.transitions):
-            self._announced = (seen.holder, seen.transitions)
-            calls.append(partial(self._report.new_leader, seen.holder, seen.transitions))
+        seen, holder = self._core.observed, self._core.holder
+        if seen is not None and holder and self._announced != (holder, seen.transitions):
+            self._announced = (holder, seen.transitions)
+            calls.append(partial(self._report.new_leader, holder, seen.transitions))
         self._changed.notify_all()
         return calls
 

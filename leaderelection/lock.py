@@ -44,6 +44,7 @@ __all__ = ["Changes", "LeaseLock", "Lock", "MemoryLock", "WatchableLock"]
 
 R = TypeVar("R")
 
+_TABLE_ANNOTATION = "leaderelection.pysedna.io/shards"
 _CONNECT_SECONDS = 10.0
 _WATCH_SECONDS = 60.0  # so that a dead connection is replaced soon
 
@@ -151,6 +152,7 @@ class LeaseLock(WatchableLock):
             "metadata": {"namespace": self.key.namespace, "name": self.key.name},
             "spec": _spec(record),
         }
+        _annotate(lease, record)
         with self._errors(), urgent():
             try:
                 return _record(self._leases.create(lease, timeout=timeout))
@@ -166,6 +168,7 @@ class LeaseLock(WatchableLock):
         # Both are preconditions: the uid detects that the Lease was deleted and created again.
         metadata.update(uid=version.uid, resourceVersion=version.resource_version)
         lease["spec"] = {**(lease.get("spec") or {}), **_spec(record)}
+        _annotate(lease, record)
         with self._errors(), urgent():
             try:
                 return _record(self._leases.replace(lease, timeout=timeout))
@@ -237,6 +240,15 @@ def _spec(record: Record) -> dict[str, Any]:
     return spec
 
 
+def _annotate(lease: dict[str, Any], record: Record) -> None:
+    """Store the record's table in the Lease, or remove an old one."""
+    metadata = lease["metadata"]
+    if record.table:
+        metadata["annotations"] = {**(metadata.get("annotations") or {}), _TABLE_ANNOTATION: record.table}
+    elif metadata.get("annotations"):
+        metadata["annotations"].pop(_TABLE_ANNOTATION, None)
+
+
 def _record(lease: Object) -> Record:
     """Convert a Lease, which any client may have written, to a record; ignores fields of the wrong type."""
     spec = lease.get("spec")
@@ -253,6 +265,7 @@ def _record(lease: Object) -> Record:
         transitions=max(transitions, 0) if type(transitions) is int else 0,
         version=Version(lease.uid, lease.resource_version),
         origin=lease,
+        table=str(lease.annotations.get(_TABLE_ANNOTATION, "")),
     )
 
 

@@ -10,7 +10,7 @@ import logging
 import threading
 from collections.abc import Callable
 
-from leaderelection.core import Version
+from leaderelection.core import Record, Version
 from leaderelection.errors import FailureReason, LockError
 from leaderelection.lock import Changes, Lock, WatchableLock
 from leaderelection.reporter import describe
@@ -23,10 +23,10 @@ _log = logging.getLogger(__name__)
 class ReleaseWatcher:
     """Watches a lock on its own thread, with one connection, from the first `follow` until `close`.
 
-    :param on_change: called on that thread after each change, with True if the lock is free now
+    :param on_change: called on that thread after each change, with the new record
     """
 
-    def __init__(self, lock: Lock, name: str, on_change: Callable[[bool], None]) -> None:
+    def __init__(self, lock: Lock, name: str, on_change: Callable[[Record], None]) -> None:
         self._lock = lock if isinstance(lock, WatchableLock) else None
         self._name = name
         self._on_change = on_change
@@ -68,7 +68,7 @@ class ReleaseWatcher:
     def _run(self, changes: Changes) -> None:
         try:
             for record in changes:
-                self._on_change(not record.holder)
+                self._on_change(record)
         except Exception as error:  # noqa: BLE001 - the regular attempts go on
             if self._closed.is_set():
                 return

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from leaderelection import Config, ElectionConfigError, LeaderElector, LockError, MemoryLock, Record, Version
-from leaderelection.core import ElectorCore, _token
+from leaderelection.core import ElectorCore, token_of
 from tests.leaderelection.arena import Arena
 
 LONG = 20.0
@@ -133,7 +133,7 @@ def test_a_standby_sees_a_renewal_even_if_the_version_does_not_change() -> None:
 
 @pytest.mark.parametrize("version", ["9" * 5000, "abc", "", "-5", "²"])
 def test_an_unparsable_version_still_gives_a_token(version: str) -> None:
-    assert _token(Record("me", version=Version("u", version))).resource_version == 0
+    assert token_of(Record("me", version=Version("u", version))).resource_version == 0
 
 
 class BrokenMetrics:

@@ -1,0 +1,156 @@
+"""`ShardElector`: lets all replicas work, each on the keys in its buckets.
+
+It is a `LeaderElector` with the rules of `leaderelection.shards`: a term is the time for which this replica is a member
+of the table. It adds only what several writers need: it watches the lock during the term, and it writes early after a
+conflict or when buckets can move.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterable
+from contextlib import closing
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+from leaderelection.config import Config
+from leaderelection.core import Record
+from leaderelection.elector import LeaderElector
+from leaderelection.errors import LockConflict
+from leaderelection.lock import Lock
+from leaderelection.release_watcher import ReleaseWatcher
+from leaderelection.shards import BUCKETS, LEADER, ShardCore
+
+__all__ = ["Assignment", "ShardElector"]
+
+_log = logging.getLogger(__name__)
+_SPREAD = 0.1  # the part of a retry period over which members spread their early writes
+
+
+@dataclass(frozen=True, slots=True)
+class Assignment:
+    """A change of what this replica works on."""
+
+    gained: frozenset[int]
+    """Buckets that are now this replica's. Bring the caches up to date before you work on them."""
+    drain: frozenset[int]
+    """Buckets to give up: start no more work on them, and call `ShardElector.drained` when the rest has ended.
+
+    The request is never withdrawn, but a bucket may be gained again after it was drained.
+    """
+    leads: bool
+    """True if this replica is also the leader. It then stays the leader until its term ends."""
+
+
+class ShardElector(LeaderElector):
+    """Shares the buckets of `bucket_of` equally with the other replicas that use the lock.
+
+    `run` joins them, and then calls the worker, `on_started_leading`, on *every* replica. Its `Leadership` holds the
+    one deadline for all buckets: call `guard` before each request. If the deadline is missed, the lease is lost, as in
+    leader election. The replica keeps its buckets until the worker has returned, and then hands all of them over.
+
+    One member is also the leader, for work that must run once; `is_leader`, `leader` and the fencing token refer to
+    that role. A `LeaderElector` on the same lock waits until all members are gone, and they wait for it.
+
+    :param lock: stores the table; it must keep `Record.table`
+    :param identity: the name of this process; must be unique for each run of it
+    :param config: lease duration, renew deadline and retry period
+    :param on_assigned: called with each `Assignment`, in order, on the thread that renews the lease, so it must not
+        block; the first call may come before the worker starts
+    :param options: the keyword arguments of `LeaderElector`; `on_started_leading` is required
+    :raises ElectionConfigError: if `config`, `identity` or `worker_timeout` is invalid
+    """
+
+    _core: ShardCore
+    _core_type = ShardCore
+    _release_attempts = 20  # when all replicas stop together, each conflicts with all others
+
+    def __init__(
+        self,
+        lock: Lock,
+        identity: str,
+        config: Config = Config(),  # noqa: B008 - immutable
+        *,
+        on_assigned: Callable[[Assignment], None],
+        **options: Any,
+    ) -> None:
+        super().__init__(lock, identity, config, **options)
+        self._on_assigned = on_assigned
+        self._table_watcher = ReleaseWatcher(lock, self.name, self._on_table_change)
+        self._told_held = self._told_draining = frozenset[int]()
+
+    @property
+    def buckets(self) -> frozenset[int]:
+        """The buckets that this replica holds, including those that it drains."""
+        with self._changed:
+            return self._core.held - {LEADER}
+
+    @property
+    def members(self) -> dict[str, int]:
+        """The number of buckets of each replica, as last seen."""
+        with self._changed:
+            return {name: len(member.buckets - {LEADER}) for name, member in self._core.table.items() if name}
+
+    def drained(self, buckets: Iterable[int]) -> None:
+        """Confirm that all work on `buckets` has ended, so that other replicas can take them. Does not block.
+
+        :param buckets: some or all of those in `Assignment.drain`; others are ignored
+        """
+        with self._changed:
+            if self._core.drained(buckets):
+                self._told_held, self._told_draining = self._core.held, self._core.draining
+                self._write_soon()
+
+    def _renew(self) -> None:
+        with closing(self._table_watcher):
+            self._watch_table()
+            super()._renew()
+        self._table_watcher.join()
+
+    def _attempt(self) -> float:
+        retry_after = super()._attempt()
+        if self._attempting and not self._last_error:  # a server in trouble gets no further request
+            self._watch_table()
+        return retry_after
+
+    def _watch_table(self) -> None:
+        if (seen := self._core.observed) is not None:
+            self._table_watcher.follow(seen.version)
+
+    def _on_table_change(self, record: Record) -> None:
+        with self._changed:
+            if self._core.unbalanced(record):
+                self._write_soon()
+
+    def _on_conflict(self, error: LockConflict) -> None:
+        _log.debug("%s: another replica wrote the table first: %s", self.name, error)
+        with self._changed:
+            self._write_soon()
+
+    def _write_soon(self) -> None:
+        soon = self._clock.now() + self.config.retry_period * _SPREAD * self._rng.random()
+        if self._core.term is None:
+            self._released_at = soon
+        else:
+            self._renew_at = min(self._renew_at, soon)
+        self._changed.notify_all()
+
+    def _settle(self) -> list[Callable[[], None]]:
+        calls = super()._settle()
+        held, draining = self._core.held, self._core.draining
+        gained, drain = held - self._told_held, draining - self._told_draining
+        self._told_held, self._told_draining = held, draining
+        if gained or drain:
+            self._set_leading(True)
+            change = Assignment(gained - {LEADER}, drain, LEADER in held)
+            calls.append(partial(self._report_assignment, change, len(held - draining - {LEADER})))
+        return calls
+
+    def _report_assignment(self, change: Assignment, kept: int) -> None:
+        message = "%s: %s has %d of %d buckets (gained %d, giving up %d)"
+        _log.info(message, self.name, self.identity, kept, BUCKETS, len(change.gained), len(change.drain))
+        self._report.call(partial(self._on_assigned, change))
+
+    def _set_leading(self, leads: bool) -> None:
+        super()._set_leading(leads and LEADER in self._core.held)
