@@ -155,10 +155,13 @@ class ManagerOptions:
     log_level: str
     log_format: str
     http: str
+    sharded: bool = False  # only `run` has it: edge nodes connect to one Sedna manager, which needs all jobs
 
     def __post_init__(self) -> None:
         if self.burst is not None and self.qps is None:
             raise click.UsageError("--burst needs --qps")
+        if self.sharded and not self.leader_elect:
+            raise click.UsageError("--sharded needs the Lease and cannot be used with --no-leader-elect")
         if self.leader_elect:
             self._election_config()
 
@@ -182,7 +185,7 @@ class ManagerOptions:
         ):
             election = None
             if self.leader_elect:
-                election = LeaderElection(self.lease(client), self._election_config(), self.identity)
+                election = LeaderElection(self.lease(client), self._election_config(), self.identity, self.sharded)
             manager = Manager(
                 client,
                 name=self.name,

@@ -22,6 +22,7 @@ from pysedna.controller.context import Context
 from pysedna.controller.errors import TemporaryError
 from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import Cache, get_live
+from pysedna.controller.reconcile.controller import KeyFilter
 from pysedna.controller.reconcile.result import Ending, Requeue, Result, decide
 from pysedna.controller.reconcile.runtime import Runtime
 from pysedna.controller.util.changes import content_of
@@ -130,6 +131,19 @@ class ObjectTasks:
             if wanted is not None and whole is not None and not self._is_closed:
                 self._tasks[key] = self._start(wanted, whole, attempt, failures)
         return None
+
+    def drop(self, is_leaving: KeyFilter) -> list[ObjectKey]:
+        """See `Stateful`."""
+        with self._lock:
+            leaving = {key: task for key, task in self._tasks.items() if is_leaving(key)}
+            for task in leaving.values():
+                task.stop()
+        for key, task in leaving.items():
+            if task.ended.done():
+                self._judge(task, task.attempt.clock.now())
+                with self._lock:
+                    del self._tasks[key]
+        return [key for key in leaving if key in self._tasks]
 
     def _has_changed(self, old: Object, new: Object) -> bool:
         """Generations alone do not tell: a ConfigMap has none, and a status without a subresource counts as one."""

@@ -1,7 +1,8 @@
 """Connects a manager to leader election: starts its controllers when it is elected, and checks that it may still act.
 
 The elector runs on its own thread. The manager holds the lease until its workers have stopped, or until the lease is
-lost, which ends the manager. Both are recorded as Kubernetes events of the Lease.
+lost, which ends the manager. Both are recorded as Kubernetes events of the Lease. In a sharded election every replica
+has such a term, in which its members run, and the leaders start on one of them.
 """
 
 from __future__ import annotations
@@ -14,12 +15,14 @@ import threading
 import uuid
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 from typing import TYPE_CHECKING
 
 import leaderelection
 from informers import ObjectKey
 from leaderelection import NotLeading
 from leaderelection.metrics import MetricsProvider
+from leaderelection.shards import SHARDED
 from pysedna.controller.arguments import expect
 from pysedna.controller.errors import LeadershipLost
 from pysedna.controller.events.event_correlator import EventType
@@ -43,16 +46,20 @@ class LeaderElection:
     :param config: the durations of the election
     :param identity: the unique name of this process; None generates one from host name, process ID and random digits,
         so that a restarted process is not mistaken for its predecessor
+    :param sharded: every replica works, on its share of the keys; runnables that need leadership still run on one.
+        Controllers must not share memory between keys then. Replicas with and without it take turns on one Lease
     """
 
     lock: ObjectKey | str
     config: leaderelection.Config = field(default_factory=lambda: leaderelection.Config())
     identity: str | None = None
+    sharded: bool = False
 
     def __post_init__(self) -> None:
         valid = isinstance(self.lock, str | ObjectKey) and re.fullmatch(r"[^/]+/[^/]+", str(self.lock))
         expect(valid, "lock", "an ObjectKey or 'namespace/name'", self.lock)
         expect(isinstance(self.config, leaderelection.Config), "config", "a leaderelection.Config", self.config)
+        expect(isinstance(self.sharded, bool), "sharded", "True or False", self.sharded)
 
 
 def new_identity() -> str:
@@ -64,7 +71,8 @@ class Campaign:
     """The election of one manager, from `start` to `cancel`.
 
     `on_elected` is called before the leaders start. `on_failure` is called once, with LeadershipLost or the error that
-    ended the elector. `recorder` records the events of the Lease.
+    ended the elector. `recorder` records the events of the Lease. If the election is sharded, `members` start when this
+    replica has joined, `on_assigned` gets its buckets, and the leaders wait for `take_lead`.
     """
 
     def __init__(
@@ -73,6 +81,8 @@ class Campaign:
         client: Client,
         leaders: RunnableGroup,
         *,
+        members: RunnableGroup | None = None,
+        on_assigned: Callable[[leaderelection.Assignment], None] = lambda assignment: None,
         on_elected: Callable[[], None] = lambda: None,
         on_failure: Callable[[BaseException], None],
         recorder: EventRecorder,
@@ -80,7 +90,9 @@ class Campaign:
     ) -> None:
         self._lease = leaderelection.LeaseLock(client, settings.lock)
         self.identity = settings.identity or new_identity()
-        self._leaders = leaders
+        self._leaders, self._members = leaders, members or leaders
+        self._sharded = settings.sharded
+        self._has_led = False
         self._on_elected = on_elected
         self._on_failure = on_failure
         self._recorder = recorder
@@ -88,7 +100,8 @@ class Campaign:
         self._closed = False
         self._cancel = threading.Event()
         self._leadership: leaderelection.Leadership | None = None
-        self.elector = leaderelection.LeaderElector(
+        shard_elector = partial(leaderelection.ShardElector, on_assigned=on_assigned)
+        self.elector: leaderelection.LeaderElector = (shard_elector if self._sharded else leaderelection.LeaderElector)(
             self._lease,
             self.identity,
             settings.config,
@@ -106,9 +119,26 @@ class Campaign:
     @property
     def leadership(self) -> leaderelection.Leadership:
         """The term in which this manager leads or has led. Raises NotLeading before it was elected."""
-        if self._leadership is None:
+        if self._leadership is None or not self._has_led:
             raise NotLeading("this manager is not the leader")
         return self._leadership
+
+    def guard(self) -> None:
+        """Raise NotLeading unless this manager holds the lease, or its share of it, at this moment."""
+        (self._leadership or self.leadership).guard()
+
+    def take_lead(self) -> None:
+        """Start the leaders, unless that has been done."""
+        if not self._has_led:
+            self._has_led = True
+            self._on_elected()
+            self._record(self.leadership, "Normal", "became leader")
+            self._leaders.start()
+
+    def drained(self, buckets: set[int]) -> None:
+        """See `ShardElector.drained`."""
+        if isinstance(self.elector, leaderelection.ShardElector):
+            self.elector.drained(buckets)
 
     def close(self) -> None:
         """Stop competing for the lease when the manager begins to stop. A lease that is held is kept until `cancel`."""
@@ -137,16 +167,19 @@ class Campaign:
             if self._closed:
                 return
             self._leadership = leadership
-        self._on_elected()
-        self._record(leadership, "Normal", "became leader")
-        self._leaders.start()
+        if self._sharded:
+            self._members.start()
+        else:
+            self.take_lead()
         leadership.stop.wait()
         if not self._cancel.is_set():
+            self._members.request_stop()
             self._leaders.request_stop()
             self._report_loss(leadership)
         # The lease must not be released while workers are still running; the elector does so when this returns.
+        self._members.join()
         self._leaders.join()
-        if not leadership.lost:
+        if self._has_led and not leadership.lost:
             self._record(leadership, "Normal", "stopped leading")
 
     def _report_loss(self, leadership: leaderelection.Leadership) -> None:
@@ -158,6 +191,8 @@ class Campaign:
         else:
             holder = "" if lease is None else lease.holder
             now = f"{holder} leads now" if holder not in ("", self.identity) else "no other process leads yet"
+            if holder == SHARDED:
+                now = "the other replicas take over"
             # Otherwise the API server would not get the event either, and the process should not wait for it.
             self._record(leadership, "Warning", f"lost the lease: {leadership.lost}")
         self._on_failure(LeadershipLost(f"{self.identity} lost the {self._lease}: {leadership.lost}; {now}"))

@@ -11,7 +11,7 @@ import logging
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import lru_cache, partial
 from queue import Empty, SimpleQueue
@@ -43,6 +43,7 @@ from pysedna.controller.manager.catch_up import CatchUpMonitor, WhenCurrent
 from pysedna.controller.manager.election import Campaign, LeaderElection
 from pysedna.controller.manager.health import Check, HealthServer, Page
 from pysedna.controller.manager.runnables import Runnable, RunnableGroup
+from pysedna.controller.manager.sharding import Sharding
 from pysedna.controller.manager.signals import on_signals
 from pysedna.controller.manager.switch_interval import SwitchInterval
 from pysedna.controller.operator.reconciler import ObjectReconciler
@@ -53,7 +54,7 @@ from pysedna.controller.rbac.permission import Permission, without_redundant
 from pysedna.controller.rbac.resources import Definition, Resources
 from pysedna.controller.rbac.roles import RolePermit
 from pysedna.controller.reconcile.caches import Cache
-from pysedna.controller.reconcile.controller import Controller, Handler
+from pysedna.controller.reconcile.controller import Controller, Handler, KeyFilter
 from pysedna.controller.reconcile.metrics import CollectorRegistry, ControllerMetrics
 from pysedna.controller.reconcile.predicates import Predicate, owners
 from pysedna.controller.reconcile.references import NamedBy
@@ -72,7 +73,7 @@ from workqueue.metrics import PrometheusMetricsProvider as QueueMetrics
 
 if TYPE_CHECKING:
     from informers import Client
-    from leaderelection import Leadership
+    from leaderelection import Assignment, Leadership
 
 T = TypeVar("T")
 S = TypeVar("S")
@@ -134,7 +135,7 @@ class Manager:
     :param client: used for all requests; the manager does not close it
     :param name: labels logs and threads
     :param namespaces: the namespaces to cache; None means all. Cluster-scoped kinds are not affected
-    :param leader_election: without it, the manager acts at once
+    :param leader_election: without it, the manager acts at once. With `LeaderElection.sharded`, all replicas work
     :param http: "host:port" for /healthz, /readyz and /metrics; port 0 picks a free one, None disables them
     :param graceful_timeout: seconds to wait for runnables on shutdown; 0 does not wait, a negative number has no limit
     :param resync: seconds after which an object is reconciled again if nothing has happened to it, give or take 10%; 0
@@ -198,6 +199,8 @@ class Manager:
         self._base_runnables.add(self._runtime)
         self._others = RunnableGroup(f"{name}-others", self._on_failure)
         self._leaders = RunnableGroup(f"{name}-leaders", self._on_failure)
+        self._members = RunnableGroup(f"{name}-members", self._on_failure)  # what works on a share of the keys
+        self._sharding: Sharding | None = None
         self._events = EventBroadcaster(client, registry=self.registry)
         self._campaign: Campaign | None = None
         self._monitor: CatchUpMonitor | None = None
@@ -208,16 +211,23 @@ class Manager:
             self._monitor = CatchUpMonitor(
                 self._required_informers, can_work=self._can_lead, max_wait=catch_up_timeout, clock=self._clock
             )
-            self._leaders.add(self._monitor)
+            assignments: SimpleQueue[Assignment] = SimpleQueue()
             self._campaign = Campaign(
                 leader_election,
                 client,
                 self._leaders,
+                members=self._members,
+                on_assigned=assignments.put,
                 on_elected=self._catch_up,
                 on_failure=self._inbox.put,
                 recorder=self.recorder(name),
                 metrics=ElectionMetrics(registry=self.registry),
             )
+            if leader_election.sharded:
+                self._sharding = Sharding(
+                    assignments, self._campaign, self.controllers, catch_up=self._catch_up, registry=self.registry
+                )
+                self._members.add(self._sharding)
         self._metrics = ControllerMetrics(self.registry)
         self._queue_metrics = QueueMetrics(registry=self.registry, labels=("name", "controller"))
         self._checks: dict[str, dict[str, Check]] = {
@@ -298,8 +308,9 @@ class Manager:
             then. "controlled" takes only the objects whose controller reference names the owner
         :param former_finalizers: those of an earlier operator, which count as that of this reconciler
         :param report_status: False adds nothing to the status, if it belongs to another program or has its own rules
-        :param forget: called instead of `reconcile` with the key of an object that is gone or has left the cache, to
-            drop what this process holds for it. It needs no finalizer, and may be called for a key that never existed
+        :param forget: called instead of `reconcile` with the key of an object that is gone, has left the cache or
+            moves to another replica, to drop what this process holds for it. It needs no finalizer, and may be called
+            for a key that never existed
         :param while_paused: called instead of `reconcile` while the object `is_paused`, to say so in a status that has
             its own rules. It should change nothing else
         :param watches: as for `controller`
@@ -324,8 +335,9 @@ class Manager:
             controller = self._add_controller(name, handler, [*handler.watches, *watches], owned, options)
             handler.attach(controller)
         # A standby has the same objects in its cache. It reports 0, so that the sum over all replicas is right.
-        is_active = self.is_leader if options.get("needs_leadership", True) else lambda: True
-        self._metrics.register_paused(name, lambda: handler.count_paused() if is_active() else 0)
+        is_active = self.is_leader if self._group(options) is self._leaders else lambda: True
+        is_ours = self._key_filter(options)
+        self._metrics.register_paused(name, lambda: handler.count_paused(is_ours) if is_active() else 0)
         self._permits.append(partial(spec.permits, own))
         return controller
 
@@ -358,7 +370,7 @@ class Manager:
         :param min_interval: the least seconds between two reconciles of an object, however often it changes or fails
         :param event_delay: returns the seconds that a key may wait after an event, so that one reconcile handles
             several events; the earliest time counts. It runs in the event handler, so it must be fast
-        :param needs_leadership: False runs it on every replica
+        :param needs_leadership: False runs it on every replica, for all keys even if the manager is sharded
         :raises DuplicateName: another controller has this name
         :raises ManagerStopped: the manager is stopping or has stopped
         """
@@ -385,10 +397,11 @@ class Manager:
     def task(
         self, kind: Kind, function: Callable[[Any, TaskContext], object], *, cache: CacheOptions | None = None
     ) -> None:
-        """Keep ``function(obj, context)`` running for each object, on the leader only, like a daemon of kopf.
+        """Keep ``function(obj, context)`` running for each object, on one replica, like a daemon of kopf.
 
         It is stopped when the object is paused, is being deleted or leaves the cache, and when the manager stops or
         loses the lease. That needs no finalizer. After a change outside the metadata and the status, it is restarted.
+        If the manager is sharded, the task moves with its object, and ends before it starts on the other replica.
         An `async` function is cancelled; a plain one has a thread, and must return when `context.stop` is set.
 
         After an exception it starts again in 1 s, 2 s and so on up to five minutes, or after the delay of a
@@ -414,7 +427,7 @@ class Manager:
         with self._adding(name, (), {}):
             tasks = ObjectTasks(name, work, self._cache(own), self._runtime, reconcile)
             tasks.enqueue = self._add_controller(name, tasks, [own], [], {}).enqueue
-            self._leaders.add(tasks)
+            self._group({}).add(tasks)
 
     def lifespan(self, function: Lifespan[Any]) -> None:
         """Add something to start up and clean up, such as a pool of connections, like the lifespan of Starlette.
@@ -451,7 +464,7 @@ class Manager:
     def _adding(self, name: str, watches: Sequence[Watch], options: WorkerOptions) -> Iterator[None]:
         """Raise unless a controller of this name can be added. The block adds it, and it is started afterwards."""
         expect(is_collection(watches, lambda watch: isinstance(watch, Watch)), "watches", "a list of Watch", watches)
-        group = self._leaders if options.get("needs_leadership", True) else self._others
+        group = self._group(options)
         if group.stop.is_set():
             raise ManagerStopped(f"cannot add controller {name!r}: manager {self.name!r} is stopping")
         with self._lock:
@@ -461,6 +474,17 @@ class Manager:
             if self._caches_started:
                 self.informers.start()
         group.add(self._controllers[name])
+
+    def _group(self, options: WorkerOptions) -> RunnableGroup:
+        """Return the group that runs a controller with these options."""
+        if not options.get("needs_leadership", True):
+            return self._others
+        return self._leaders if self._sharding is None else self._members
+
+    def _key_filter(self, options: WorkerOptions) -> KeyFilter:
+        if self._sharding is not None and self._group(options) is self._members:
+            return self._sharding.has
+        return lambda key: True
 
     def _add_controller(
         self, name: str, handler: Handler, watches: list[Watch], owns: list[Owns], options: WorkerOptions
@@ -476,6 +500,7 @@ class Manager:
             queue=WorkQueue(name, rate_limiter=limiter, clock=self._clock, metrics=self._queue_metrics),
             clock=self._clock,
             gate=self._leader_gate if options.get("needs_leadership", True) else self._gate,
+            is_ours=self._key_filter(options),
             metrics=self._metrics,
             runtime=self._runtime,
             recorder=self.recorder(name),
@@ -697,7 +722,8 @@ class Manager:
     def leadership(self) -> Leadership:
         """The term in which this manager leads, for `leaderelection.fenced_update`.
 
-        Raises NotLeading before the manager was elected, and always without leader election.
+        Raises NotLeading before the manager was elected, and always without leader election. If the manager is
+        sharded, only one replica leads: the token fences its runnables, but not the reconciles.
         """
         if self._campaign is None:
             raise NotLeading(f"manager {self.name!r} runs without leader election")
@@ -771,6 +797,9 @@ class Manager:
     def _catch_up(self) -> None:
         self.client.drop_idle_connections()  # if the watches have gone silent, these probably have too
         self.informers.catch_up()
+        if self._monitor is not None:
+            with suppress(ManagerStopped):
+                self._group({}).add(self._monitor)
 
     def _can_lead(self) -> bool:
         return any(controller.needs_leadership and controller.is_ready() for controller in self.controllers())
@@ -830,7 +859,7 @@ class Manager:
         if self._campaign is not None:
             self._campaign.close()
         stuck: list[str] = []
-        for group in (self._others, self._leaders):
+        for group in (self._others, self._members, self._leaders):
             group.request_stop()
             stuck += group.join(deadline.left())
         self._abandoned.set()  # for the reconciles that are still running
@@ -854,14 +883,14 @@ class Manager:
 
     def _close_runtime(self, timeout: float | None = None) -> list[str]:
         """Leave the lifespans and close the event loop, when nothing uses them any more."""
-        for group in (self._others, self._leaders):
+        for group in (self._others, self._members, self._leaders):
             group.join()
         self._base_runnables.request_stop()
         return self._base_runnables.join(timeout)
 
     def _leader_gate(self) -> None:
         if self._campaign is not None:
-            self._campaign.leadership.guard()
+            self._campaign.guard()
         self._gate()
 
     def _gate(self) -> None:

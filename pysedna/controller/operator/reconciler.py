@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import logging
 import math
 import threading
 from collections.abc import Callable
@@ -27,11 +28,12 @@ from pysedna.controller.operator.subject import is_custom
 from pysedna.controller.operator.verdicts import Verdicts
 from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import Cache, get_live
-from pysedna.controller.reconcile.controller import Controller
+from pysedna.controller.reconcile.controller import Controller, KeyFilter
 from pysedna.controller.reconcile.result import Result
 from pysedna.controller.reconcile.watches import Watch
 from workqueue import Clock
 
+_log = logging.getLogger(__name__)
 # How long a request that timed out may still take effect. The server gives up after 60 seconds.
 _LATE_SECONDS = 300.0
 _PAUSED = "paused"  # the only value in the index of the paused objects
@@ -84,9 +86,20 @@ class ObjectReconciler:
         """Do not explain unready workloads by their pods. For simulations."""
         self._shared = replace(self._shared, finds_causes=False)
 
-    def count_paused(self) -> int:
-        """Return how many of the cached objects are paused. Thread-safe."""
-        return len(self._cache.by_index(self._paused_index, _PAUSED))
+    def count_paused(self, is_ours: KeyFilter) -> int:
+        """Return how many of this replica's objects are paused. Thread-safe."""
+        return sum(is_ours(obj.key) for obj in self._cache.by_index(self._paused_index, _PAUSED))
+
+    def drop(self, is_leaving: KeyFilter) -> list[ObjectKey]:
+        """See `Stateful`. What events prove about a deletion is kept: every replica sees the events of all objects."""
+        for key in filter(is_leaving, [*self._records]):
+            self._forget_unless(key, None)
+            try:
+                if self.spec.forget is not None:
+                    self.spec.forget(key)
+            except Exception:  # noqa: BLE001 - user code, which must not keep the object from moving
+                _log.exception("%s %s: forget has failed", self.spec.name, key)
+        return []
 
     def __call__(self, key: ObjectKey, attempt: Attempt) -> Result | None:
         """Reconcile the object with this key, if it exists."""

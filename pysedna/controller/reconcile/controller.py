@@ -19,7 +19,7 @@ from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from cachetools import FIFOCache, TTLCache
 
@@ -40,7 +40,7 @@ from informers.errors import describe_exception
 from informers.objects.models import kind_of
 from informers.redaction import redact, redact_record
 from informers.tracing import configured_tracer
-from leaderelection import NotLeading
+from leaderelection import NotLeading, bucket_of
 from pysedna.controller.arguments import expect
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
 from pysedna.controller.events.recorder import EventRecorder
@@ -70,6 +70,15 @@ _REMINDER_SECONDS = 600.0  # until the same failure is logged again
 
 Handler = Callable[[ObjectKey, Attempt], object]
 """Reconciles a key, and returns a `Result`, None, or an awaitable of either."""
+KeyFilter = Callable[[ObjectKey], bool]
+
+
+@runtime_checkable
+class Stateful(Protocol):
+    """A `Handler` that keeps something per key between its reconciles."""
+
+    def drop(self, is_leaving: KeyFilter) -> list[ObjectKey]:
+        """Drop what it keeps for the keys that move to another replica. Returns those whose work has not ended yet."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -110,6 +119,7 @@ class Controller:
     :param selected_only: drop mapped keys that the selectors of its own cache exclude, which would look deleted
     :param run_all: sends the independent requests of a reconcile
     :param needs_leadership: whether the manager runs it only on the leader; kept as an attribute
+    :param is_ours: whether a key belongs to this replica; others are dropped
     :raises ValueError: `workers` or `timeout` is not positive, or `min_interval` is negative or infinite
     """
 
@@ -134,6 +144,7 @@ class Controller:
         selected_only: bool = False,
         run_all: RunAll = one_by_one,
         needs_leadership: bool = True,
+        is_ours: KeyFilter = lambda key: True,
     ) -> None:
         expect(isinstance(workers, int), "workers", "a whole number", workers)
         expect(isinstance(min_interval, int | float), "min_interval", "a number of seconds", min_interval)
@@ -156,6 +167,9 @@ class Controller:
         self._client = client
         self._clock = clock
         self._gate = gate
+        self._is_ours = is_ours
+        self._running: set[ObjectKey] = set()
+        self._gained: set[int] = set()  # the buckets whose keys have not been queued yet
         self._run_all = run_all
         self._workers = workers
         self._runtime = runtime
@@ -187,7 +201,7 @@ class Controller:
     def enqueue(self, key: ObjectKey, *, after: float = 0.0, priority: int | None = None) -> None:
         """Queue a key, for example after an event outside the cluster. Thread-safe; never blocks.
 
-        :param key: the object to reconcile
+        :param key: the object to reconcile. A sharded manager drops a key that belongs to another replica
         :param after: seconds to wait first
         :param priority: higher ones come first; changes have 0, unchanged objects `LOW_PRIORITY`
         """
@@ -226,6 +240,7 @@ class Controller:
             if not poll_until(self.is_ready, stop):
                 return
             tick(self)
+            self._take_gained()  # the initial events queue their keys
             initial = []
             for watch, informer in self._sources:
                 registrations.append(self._register(watch, informer))
@@ -239,6 +254,8 @@ class Controller:
                     stop.set()  # a failure stops the manager anyway, and the other reconciles must end first
                     raise self._fatal
                 tick(self)
+                if self._gained and self.is_ready():
+                    self._queue_buckets(self._take_gained(), stop)
         except InformerStopped:
             # A manager that has lost its lease stops the informers without waiting for a controller that is starting.
             if not stop.is_set():
@@ -250,13 +267,48 @@ class Controller:
             for worker in workers:
                 worker.join()
 
+    def take_over(self, buckets: frozenset[int]) -> None:
+        """Queue the keys of buckets that this replica has gained, once the caches are current. Called by the manager.
+
+        :param buckets: see `leaderelection.bucket_of`
+        """
+        with self._lock:
+            self._gained |= buckets
+
+    def hand_over(self) -> set[ObjectKey]:
+        """Forget the keys that this replica gives up, and return those that are still busy. Called by the manager."""
+        with self._lock:
+            busy = {key for key in self._running if not self._is_ours(key)}
+
+        def is_leaving(key: ObjectKey) -> bool:
+            return key not in busy and not self._is_ours(key)
+
+        for key in filter(is_leaving, self._resync.keys()):
+            self._resync.forget(key)
+            self.queue.forget(key)
+        return busy.union(self.reconciler.drop(is_leaving)) if isinstance(self.reconciler, Stateful) else busy
+
+    def _take_gained(self) -> set[int]:
+        with self._lock:
+            gained, self._gained = self._gained, set()
+        return gained
+
+    def _queue_buckets(self, buckets: set[int], stop: threading.Event) -> None:
+        """Replay the initial events of all watches, so that predicates and mappings select keys as at a start."""
+        for watch, informer in self._sources:
+            if informer.has_synced():  # otherwise its initial events are still to come
+                handler = self._handler(replace(watch, observers=[]), lambda key: bucket_of(str(key)) in buckets)
+                registration = informer.add_event_handler(on_event=handler)
+                poll_until(registration.has_synced, stop)
+                registration.remove()
+
     def _require_sync(self, informer: SharedInformer) -> None:
         """Keep a reconcile from reading a cache that has not synced, such as that of another controller."""
         if not any(cache.informer is informer and cache.is_absent() for cache in self.caches):
             informer.wait_for_sync(min(_SYNC_SECONDS, self._timeout or math.inf), fail_fast=True)
 
     def _register(self, watch: Watch, informer: SharedInformer) -> Registration:
-        return informer.add_event_handler(on_event=self._handler(watch), on_gap=self._requeue_all)
+        return informer.add_event_handler(on_event=self._handler(watch, self._is_ours), on_gap=self._requeue_all)
 
     def _requeue_all(self) -> None:
         """Queue all keys after events were lost. Nothing tells which keys they would have been mapped to."""
@@ -273,11 +325,13 @@ class Controller:
                 self._resync.forget(key)
                 self._logged.pop(key, None)
 
-    def _handler(self, watch: Watch) -> Callable[[Event], None]:
+    def _handler(self, watch: Watch, is_wanted: KeyFilter) -> Callable[[Event], None]:
         if not (mapped := watch.map is not own_key):
             watch = replace(watch, observers=[*watch.observers, self._observe])
 
         def enqueue(key: ObjectKey, event: Event, priority: int) -> None:
+            if not is_wanted(key):
+                return
             # If the cache lacks the object only because it is behind, the object's own event will queue the key.
             if mapped and not (self.cache.has(key) if self._selected_only else self.cache.covers(key)):
                 return
@@ -307,12 +361,16 @@ class Controller:
             except ShutDown:
                 return
             try:
-                if not stop.is_set():  # a queue that shuts down still hands out what was ready
+                with self._lock:  # before the check, so that `hand_over` cannot miss a reconcile that is starting
+                    self._running.add(key)
+                if self._is_ours(key) and not stop.is_set():  # a queue that shuts down still hands out what was ready
                     self._process(key, stop)
             except BaseException as error:  # noqa: BLE001 - not an Exception: the controller ends, and says why
                 self._fatal = error
                 return
             finally:
+                with self._lock:
+                    self._running.remove(key)
                 self.queue.done(key)
 
     def _process(self, key: ObjectKey, stop: threading.Event) -> Result | Exception | None:

@@ -1,0 +1,185 @@
+"""The replicas of a sharded manager divide the keys, and never work on the same one."""
+
+from __future__ import annotations
+
+import threading
+from collections import Counter
+from queue import SimpleQueue
+from types import SimpleNamespace
+
+import pytest
+
+from informers import ObjectKey
+from leaderelection import Config, NotLeading, bucket_of
+from pysedna.controller import LeaderElection, LeadershipLost, Manager, Watch
+from pysedna.testing import FakeClient
+from tests.support.silence import Network
+from tests.support.waiting import TIMEOUT, eventually
+
+CONFIG_MAP, SECRET, LEASE = ("v1", "ConfigMap"), ("v1", "Secret"), ("coordination.k8s.io/v1", "Lease")
+CONFIG = Config(3600, 3000, 0.05)  # no lease expires, so whatever moves was handed over
+KEYS = [ObjectKey("default", f"map-{number}") for number in range(12)]
+MOVING = max(KEYS, key=lambda key: bucket_of(str(key)))  # a replica gives up its highest buckets first
+
+
+@pytest.fixture
+def client():
+    client = FakeClient()
+    client.resource(LEASE).create({"metadata": {"namespace": "default", "name": "lock"}, "spec": {}})
+    for key in KEYS:
+        client.resource(CONFIG_MAP).create({"metadata": {"namespace": key.namespace, "name": key.name}})
+    return client
+
+
+def replica(client, identity, reconcile=lambda key, context: None, *, sharded=True, **options):
+    election = LeaderElection("default/lock", CONFIG, identity, sharded=sharded)
+    manager = Manager(client, name="maps", leader_election=election, http=None)
+    manager.controller("maps", CONFIG_MAP, reconcile, **options)
+    return manager
+
+
+def buckets(*managers):
+    return [manager.registry.get_sample_value("pysedna_shard_buckets") for manager in managers]
+
+
+def test_replicas_divide_the_keys_and_take_over_from_one_that_stops(run, client):
+    last = {}
+    managers = [replica(client, name, lambda key, context, name=name: last.update({key: name})) for name in "abc"]
+    running = [run(manager) for manager in managers]
+    eventually(lambda: sorted(buckets(*managers)) == [42, 43, 43])
+    eventually(lambda: len(last) == len(KEYS) and set(last.values()) == set("abc"))
+    assert running[0].stop() is None
+    eventually(lambda: buckets(*managers[1:]) == [64, 64] and set(last.values()) == set("bc"))
+
+
+def test_a_bucket_moves_only_when_its_reconcile_has_ended(run, client):
+    started, finish, log = threading.Event(), threading.Event(), []
+
+    def slow(key, context):
+        if key == MOVING:
+            started.set()
+            finish.wait(TIMEOUT)
+            context.client.resource(CONFIG_MAP).patch(key, {"data": {"by": "a"}})
+            log.append("a")
+
+    run(replica(client, "a", slow))
+    assert started.wait(TIMEOUT)
+    run(second := replica(client, "b", lambda key, context: log.append("b") if key == MOVING else None))
+    eventually(lambda: buckets(second) == [63])
+    finish.set()
+    eventually(lambda: log[:2] == ["a", "b"])
+
+
+def test_tasks_follow_their_objects_and_end_before_they_start_elsewhere(run, client):
+    tasks, may_end = [], threading.Event()
+
+    def with_task(name):
+        def task(obj, context):
+            tasks.append(entry := (name, obj["metadata"]["name"]))
+            context.stop.wait()
+            if entry == ("a", MOVING.name):
+                may_end.wait(TIMEOUT)
+            tasks.remove(entry)
+
+        manager = replica(client, name)
+        manager.task(CONFIG_MAP, task)
+        return manager
+
+    run(with_task("a"))
+    eventually(lambda: len(tasks) == len(KEYS))
+    running = run(second := with_task("b"))
+    eventually(lambda: buckets(second) == [63] and len(tasks) == len(KEYS))
+    assert ("b", MOVING.name) not in tasks
+    may_end.set()
+    eventually(lambda: ("b", MOVING.name) in tasks)
+    assert max(Counter(name for _, name in tasks).values()) == 1
+    assert running.stop() is None
+    eventually(lambda: sorted(tasks) == sorted(("a", key.name) for key in KEYS))
+
+
+def test_gained_keys_are_reconciled_on_current_caches_and_selected_as_at_a_start(run, client):
+    seen, network = {}, Network(client)
+    client.resource(SECRET).create({"metadata": {"namespace": "default", "name": "leftover"}})
+    client.resource(CONFIG_MAP).delete(MOVING)  # only the Secret leads to this key
+    excluded = sorted(KEYS, key=lambda key: bucket_of(str(key)))[-2]
+
+    def reconcile(key, context):
+        seen[key] = context.client.resource(SECRET).get("default/leftover").labels.get("age")
+
+    watches = [Watch(SECRET, lambda obj: [MOVING], [lambda event: event.old is None])]
+    predicates = [lambda event: event.object.key != excluded]
+    first = replica(network.client, "a", reconcile, watches=watches, predicates=predicates)
+    run(first)
+    eventually(lambda: len(seen) == len(KEYS) - 1)
+    running = run(second := replica(client, "b"))
+    eventually(lambda: buckets(first, second) == [64, 64])
+    seen.clear()
+    network.silence()
+    client.resource(SECRET).patch("default/leftover", {"metadata": {"labels": {"age": "new"}}})
+    running.stop()
+    gained = {key for key in KEYS if bucket_of(str(key)) >= 64} - {excluded}
+    eventually(lambda: gained <= seen.keys())
+    assert {seen[key] for key in gained} == {"new"}
+    assert excluded not in seen
+
+
+def test_a_replica_forgets_the_objects_that_it_gives_up_and_counts_only_its_own_as_paused(run, client):
+    forgotten, reconciled, first, second = [], set(), replica(client, "a"), replica(client, "b")
+    client.resource(CONFIG_MAP).patch(MOVING, {"metadata": {"annotations": {"pysedna.io/paused": "true"}}})
+
+    def note(obj, context):
+        reconciled.add(obj["metadata"]["name"])
+
+    def paused():
+        return [
+            each.registry.get_sample_value("pysedna_paused_objects", {"controller": "x"}) for each in (first, second)
+        ]
+
+    for manager in (first, second):
+        manager.reconciler(CONFIG_MAP, note, name="x", while_paused=note, forget=forgotten.append)
+    run(first)
+    eventually(lambda: len(reconciled) == len(KEYS))
+    assert paused()[0] == 1
+    run(second)
+    eventually(lambda: buckets(second) == [64] and paused() == [0, 1])
+    assert sorted(forgotten) == sorted(key for key in KEYS if bucket_of(str(key)) >= 64)
+
+
+def test_a_runnable_that_needs_a_leader_runs_on_one_replica(run, client):
+    started, managers = [], [replica(client, name) for name in "ab"]
+    for manager in managers:
+        manager.add(SimpleNamespace(run=lambda stop, manager=manager: started.append(manager.leadership and manager)))
+    running = run(managers[0])
+    eventually(lambda: started)
+    run(managers[1])
+    eventually(lambda: buckets(*managers) == [64, 64])
+    assert started == managers[:1]
+    with pytest.raises(NotLeading):
+        _ = managers[1].leadership
+    running.stop()
+    eventually(lambda: started == managers)
+
+
+def test_a_replica_that_has_lost_its_share_sends_nothing_and_ends(run, client):
+    contexts, finish = SimpleQueue(), threading.Event()
+    manager = replica(client, "a", lambda key, context: contexts.put(context) or (finish.wait(TIMEOUT) and None))
+    running = run(manager)
+    context = contexts.get(timeout=TIMEOUT)
+    client.resource(LEASE).patch("default/lock", {"spec": {"holderIdentity": "other"}})
+    assert isinstance(running.wait(), LeadershipLost)
+    with pytest.raises(NotLeading):
+        context.client.resource(CONFIG_MAP).delete(MOVING)
+    finish.set()
+
+
+@pytest.mark.parametrize("sharded", [True, False], ids=["to shards", "to leader election"])
+def test_the_switch_waits_for_the_replicas_of_the_other_mode(run, client, sharded):
+    old, new, network, reads = set(), set(), Network(client), []
+    running = run(replica(client, "old", lambda key, context: old.add(key), sharded=not sharded))
+    eventually(lambda: len(old) == len(KEYS))
+    network.before_call = lambda request: reads.append(request) if request.info.kind == "Lease" else None
+    run(replica(network.client, "new", lambda key, context: new.add(key), sharded=sharded))
+    eventually(lambda: len(reads) > 5)
+    assert not new
+    running.stop()
+    eventually(lambda: len(new) == len(KEYS))
