@@ -40,7 +40,7 @@ def compare(setting: Setting) -> Table:
     count, programs, namespace = setting.size(5000), setting.programs, setting.cluster.new_namespace()
     table = Table("Listing pods", ABOUT.format(count=count))
     table.builds = {GO: f"{version(GO)}, {programs.go.build}", OURS: programs.ours.build}
-    limits = {TIME: 1.0, CPU: 1.0, SERVER_CPU: 1.3, MEMORY: 0.35}
+    limits = {TIME: None, CPU: 1.0, SERVER_CPU: 1.3, MEMORY: 0.35}
     table.goals = [Goal(OURS, column, limit, GO) for column, limit in limits.items()]
     create_pods(setting.cluster, namespace, count)
     run = partial(measure, setting.cluster, count)

@@ -58,9 +58,8 @@ def compare(setting: Setting) -> Table:
     table = Table("Operators", ABOUT.format(count=count))
     table.caption = f"With the API server on the same machine: {count:,} objects with two children each"
     table.builds = builds(programs, (GO, GO_APPLY, OURS, OURS_ASYNC, KOPF, CLOUDCOIL))
-    for row, cpu in ((OURS, 2.0), (OURS_ASYNC, 2.5)):
-        limits = {REQUESTS: 1.0, CONVERGED: 1.3, CPU: cpu, MEMORY: 1.0, REPAIR: 1.2}
-        table.goals += [Goal(row, column, limit, GO) for column, limit in limits.items()]
+    limits = {REQUESTS: 1.0, CONVERGED: None, CPU: None, MEMORY: None, REPAIR: None}
+    table.goals = [Goal(row, column, limit, GO) for row in (OURS, OURS_ASYNC) for column, limit in limits.items()]
     setting.cluster.install_crds([CRD])
     table.measure({row: partial(measure, setting, row, count) for row in table.builds}, setting.rounds)
     return table

@@ -65,6 +65,10 @@ class Process:
         """Send the line that it waits for."""
         print(file=self._process.stdin, flush=True)
 
+    def kill(self) -> None:
+        """Send SIGKILL."""
+        self._process.kill()
+
     def cpu(self) -> float:
         """Return the CPU seconds that it has used."""
         return cpu_seconds(self._process.pid)

@@ -57,10 +57,11 @@ class Programs:
     go: Program = Program()
 
     @classmethod
-    def install(cls) -> Programs:
+    def install(cls, *, peers: bool) -> Programs:
         """Install what is not in the cache yet, which takes minutes the first time."""
         ours = _attempt(_install_pysedna)
-        return cls(ours if ours.path else cls().ours, _attempt(_install_python_peers), _attempt(_build_go_peer))
+        others = [_attempt(_install_python_peers), _attempt(_build_go_peer)] if peers else []
+        return cls(ours if ours.path else cls().ours, *others)
 
 
 def version(package: str) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 import statistics
 import sys
 import textwrap
@@ -25,7 +26,8 @@ class Goal:
 
     row: str
     column: str
-    limit: float
+    limit: float | None
+    """None for a goal that was dropped. Its figures are still shown."""
     base: str | None = None
     at_least: bool = False
 
@@ -64,7 +66,7 @@ class Table:
 
     def values(self, row: str, column: str, base: str | None = None) -> list[float]:
         """Return a figure of each round, divided by that of `base` in the same round. Empty if a row is missing."""
-        values = [figures[column] for figures in self.rounds.get(row, [])]
+        values = [figures[column] for figures in self.rounds.get(row, []) if column in figures]
         if base is None:
             return values
         return [value / other for value, other in zip(values, self.values(base, column), strict=False)]
@@ -72,9 +74,9 @@ class Table:
     def markdown(self) -> str:
         """Return the section: the description, the medians, the builds, the goals and the stamp."""
         parts = [f"## {self.title}", *map(paragraph, self.about.strip().split("\n\n"))]
-        columns = [*next(iter(self.rounds.values()), [{}])[0]]
+        columns = [*dict.fromkeys(column for rounds in self.rounds.values() for column in rounds[0])]
         if self.rounds:
-            medians = [[row, *(number(statistics.median(self.values(row, c))) for c in columns)] for row in self.rounds]
+            medians = [[row, *(_median(self.values(row, c)) for c in columns)] for row in self.rounds]
             parts.append(_grid(["", *columns], medians))
         builds = {row.partition(",")[0]: build for row, build in self.builds.items() if row in self.rounds}
         notes = [f"- {library}: {build}" for library, build in builds.items()]
@@ -86,8 +88,10 @@ class Table:
 
     def _outcome(self, goal: Goal) -> list[str]:
         name = f"{goal.row}: {goal.column}" + (f", relative to {goal.base}" if goal.base else "")
-        limit = f"{'at least' if goal.at_least else 'at most'} {goal.limit:,g}"
         values = self.values(goal.row, goal.column, goal.base)
+        if goal.limit is None:
+            return [name, "", _series(values), "dropped"]
+        limit = f"{'at least' if goal.at_least else 'at most'} {goal.limit:,g}"
         if not values:
             return [name, limit, "", "not measured"]
         reached = sum(value >= goal.limit if goal.at_least else value <= goal.limit for value in values)
@@ -111,6 +115,16 @@ def paragraph(text: str) -> str:
         )
         for item in items
     )
+
+
+def sections(page: str) -> dict[str, str]:
+    """Return the sections of a page by the names in their stamps."""
+    parts = re.split(r"^(?=## )", page, flags=re.MULTILINE)[1:]
+    return {re.findall(r"^`(\w+)`: \d{4}-", part, re.MULTILINE)[-1]: part.strip() for part in parts}
+
+
+def _median(values: list[float]) -> str:
+    return number(statistics.median(values)) if values else ""
 
 
 def _series(values: list[float]) -> str:

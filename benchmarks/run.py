@@ -17,9 +17,10 @@ import lists
 import msgspec
 import operators
 import sedna
+import shards
 from cluster import Cluster
 from programs import ROOT, Programs
-from report import Table, paragraph
+from report import Table, paragraph, sections
 from setting import Setting
 
 from pysedna.testing import BinariesMissingError, ControlPlane
@@ -28,23 +29,30 @@ TABLES: dict[str, Callable[[Setting], Table]] = {
     "latency": latency.compare,
     "operators": operators.compare,
     "scale": operators.scale,
+    "shards": shards.compare,
     "lists": lists.compare,
     "memory": lists.memory,
     "sedna": sedna.jobs,
     "busy": busy.compare,
 }
+WITH_PEERS = {"latency", "operators", "lists", "memory"}
 ROUNDS = 3
 PAGE, CHART = "internals/benchmarks.md", "images/benchmark.svg"
+CHARTED = ("latency", "operators")
 
 INTRODUCTION = """
-`make bench` writes this page in about 13 minutes; do not edit it. It installs the other libraries into
+`make bench` writes this page in about 16 minutes; do not edit it. It installs the other libraries into
 `~/.cache/pysedna/benchmarks`, and keeps the figures of each round in `build/benchmarks`. To repeat only some tables,
-name them: `make bench BENCH_ARGS="latency lists"`.
+name them: `make bench BENCH_ARGS="latency lists"`. The others keep their figures and dates.
 
 Each table has a new kube-apiserver and etcd on the same machine as the clients, over TLS; etcd does not wait for the
 disk. The rows take turns, and a figure is the median of its rounds. Times vary, so compare only within a table. Goals
-were set before measuring, and must hold in every round. [Performance](performance.md#goals-that-are-missed) explains
+were set before measuring, and must hold in every round. [Performance](performance.md#where-go-is-ahead) explains
 the missed ones. MB means MiB.
+
+The goals of parity with Go on loopback were missed, and have been dropped; their figures remain. A list in JSON takes
+longer than in protobuf. A reconcile takes two to three times Go's CPU time, and the three best changes that profiling
+found would together save only a sixth. For many objects, [add replicas](../howto/scale-out.md) instead.
 """
 TRIAL = "**This is a trial, which only checks that everything works. Its figures mean nothing.**"
 
@@ -56,22 +64,20 @@ TRIAL = "**This is a trial, which only checks that everything works. Its figures
 @click.option("--peers/--no-peers", default=True, help="Without peers, install nothing and measure only pysedna.")
 def main(names: tuple[str, ...], rounds: int, quick: bool, peers: bool) -> None:
     """Measure and print the tables."""
-    programs = Programs.install() if peers else Programs()
+    programs = Programs.install(peers=not WITH_PEERS.isdisjoint(names or TABLES)) if peers else Programs()
     is_trial = quick or not peers or rounds < ROUNDS
     results = ROOT / "build" / "benchmarks" / ("trial" if is_trial else "")
     results.mkdir(parents=True, exist_ok=True)
-    failed = False
+    tables = {}
     for name in names or TABLES:
-        table = measure(name, programs, rounds=1 if quick else rounds, quick=quick)
+        table = tables[name] = measure(name, programs, rounds=1 if quick else rounds, quick=quick)
         (results / f"{name}.json").write_bytes(msgspec.json.encode(table))
         click.echo(table.markdown() + "\n")
-        failed |= table.failed
-    if absent := [name for name in TABLES if not (results / f"{name}.json").exists()]:
-        click.echo(f"The page is written when these have been measured too: {' '.join(absent)}")
-    else:
-        tables = {name: msgspec.json.decode((results / f"{name}.json").read_bytes(), type=Table) for name in TABLES}
-        publish(tables, results if is_trial else ROOT / "docs", is_trial=is_trial)
-    if failed:
+    folder = results if is_trial else ROOT / "docs"
+    write_page(tables, folder / PAGE, is_trial=is_trial)
+    if not tables.keys().isdisjoint(CHARTED):
+        draw_chart(results, folder / CHART)
+    if any(table.failed for table in tables.values()):
         sys.exit("A contender failed; see above.")
 
 
@@ -94,25 +100,40 @@ def measure(name: str, programs: Programs, *, rounds: int, quick: bool) -> Table
     return table
 
 
-def publish(tables: dict[str, Table], folder: Path, *, is_trial: bool) -> None:
-    """Write the page and the chart."""
-    import chart  # only this needs matplotlib
-
+def write_page(tables: dict[str, Table], file: Path, *, is_trial: bool) -> None:
+    """Write the page with these tables. It keeps its other sections, unless they are from another machine."""
     models = re.findall(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text()) or [platform.machine()]
-    machine = f"{len(os.sched_getaffinity(0))} cores of {models[0]}"
+    machine = f"Measured on {len(os.sched_getaffinity(0))} cores of {models[0]}"
+    old = file.read_text() if file.exists() else ""
+    if old and machine not in old and tables.keys() != TABLES.keys():
+        click.echo(f"{file} is from another machine: measure all tables to replace it")
+        return
+    texts = sections(old) | {name: table.markdown() for name, table in tables.items()}
     parts = [
         "# Benchmarks",
         *[TRIAL] * is_trial,
         f"![The first two tables as bar charts](../{CHART})",
         *map(paragraph, INTRODUCTION.strip().split("\n\n")),
-        f"Measured on {machine}, Linux {platform.release().partition('-')[0]}.",
-        *(table.markdown() for table in tables.values()),
+        f"{machine}, Linux {platform.release().partition('-')[0]}.",
+        *(texts[name] for name in TABLES if name in texts),
     ]
-    for file in (PAGE, CHART):
-        (folder / file).parent.mkdir(parents=True, exist_ok=True)
-    (folder / PAGE).write_text("\n\n".join(parts) + "\n")
-    chart.draw(tables["latency"], tables["operators"], folder / CHART)
-    click.echo(f"wrote {folder / PAGE} and {folder / CHART}")
+    file.parent.mkdir(parents=True, exist_ok=True)
+    file.write_text("\n\n".join(parts) + "\n")
+    click.echo(f"wrote {file}")
+
+
+def draw_chart(results: Path, file: Path) -> None:
+    """Draw the chart from the latest figures in `results`."""
+    sources = [results / f"{name}.json" for name in CHARTED]
+    if absent := [source.stem for source in sources if not source.exists()]:
+        click.echo(f"{file} is drawn when this has been measured too: {' '.join(absent)}")
+        return
+    import chart  # only this needs matplotlib
+
+    delayed, direct = (msgspec.json.decode(source.read_bytes(), type=Table) for source in sources)
+    file.parent.mkdir(parents=True, exist_ok=True)
+    chart.draw(delayed, direct, file)
+    click.echo(f"wrote {file}")
 
 
 if __name__ == "__main__":

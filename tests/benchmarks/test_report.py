@@ -1,10 +1,12 @@
 """What the page says about measurements."""
 
 from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 from programs import Program
-from report import Figures, Goal, Table, number
+from report import Figures, Goal, Table, number, sections
+from run import write_page
 
 
 def taking(*seconds: float) -> Callable[[], Figures]:
@@ -22,6 +24,7 @@ def last_cells(table: Table) -> list[str]:
         (Goal("ours", "s", 3, "theirs"), ["at most 3", "2.00 / 0.750 / 3.00", "reached"]),
         (Goal("ours", "s", 2, "theirs"), ["at most 2", "2.00 / 0.750 / 3.00", "**2 of 3 rounds**"]),
         (Goal("ours", "s", 10, at_least=True), ["at least 10", "2.00 / 3.00 / 9.00", "**missed**"]),
+        (Goal("ours", "s", None, "theirs"), ["", "2.00 / 0.750 / 3.00", "dropped"]),
     ],
 )
 def test_a_goal_is_reached_only_if_it_holds_in_every_round(goal: Goal, cells: list[str]) -> None:
@@ -44,6 +47,27 @@ def test_a_row_that_fails_in_a_later_round_has_no_figures() -> None:
     table.measure({"theirs": taking(1), "ours": taking(1, 2)}, rounds=2)
     assert table.rounds == {"ours": [{"s": 1}, {"s": 2}]}
     assert table.failed
+
+
+def test_a_row_may_lack_a_column() -> None:
+    table = Table("Title", "About.")
+    table.measure({"one": taking(1), "two": lambda: {"s": 2, "MB": 3}}, rounds=1)
+    assert "| one | 1.00 |      |\n| two | 2.00 | 3.00 |" in table.markdown()
+
+
+@pytest.mark.parametrize(("machine", "title"), [("Measured on", "New"), ("Measured elsewhere on", "Old")])
+def test_a_partial_run_replaces_only_its_tables_and_only_on_the_same_machine(
+    tmp_path: Path, machine: str, title: str
+) -> None:
+    def tables(title: str, *names: str) -> dict[str, Table]:
+        return {name: Table(title, "About.", stamp=f"`{name}`: 2026-01-01") for name in names}
+
+    page = tmp_path / "page.md"
+    write_page(tables("Old", "latency", "shards", "busy"), page, is_trial=False)
+    page.write_text(page.read_text().replace("Measured on", machine))
+    write_page(tables("New", "shards"), page, is_trial=False)
+    titles = [(name, text.split()[1]) for name, text in sections(page.read_text()).items()]
+    assert titles == [("latency", "Old"), ("shards", title), ("busy", "Old")]
 
 
 def test_figures_have_three_significant_digits() -> None:
