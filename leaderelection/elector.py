@@ -468,7 +468,8 @@ class LeaderElector:
                 left = max(until - self._clock.now(), 0.001)
                 stored = self._require_record(self._lock.update(write.record, write.replaces, left))
             except Exception as error:  # noqa: BLE001 - it is tried again, and the lease expires otherwise
-                _log.warning("%s: could not release the lease: %s", self.name, describe(error))
+                level = logging.DEBUG if isinstance(error, LockConflict) else logging.WARNING
+                _log.log(level, "%s: could not release the lease: %s", self.name, describe(error))
                 continue
             with self._core_locked() as core:
                 core.on_release_response(stored, self._clock.now())

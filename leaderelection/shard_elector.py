@@ -25,7 +25,7 @@ from leaderelection.shards import BUCKETS, LEADER, ShardCore
 __all__ = ["Assignment", "ShardElector"]
 
 _log = logging.getLogger(__name__)
-_SPREAD = 0.1  # the part of a retry period over which members spread their early writes
+_SPREAD = 0.2  # seconds over which members spread their early writes
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +77,8 @@ class ShardElector(LeaderElector):
     ) -> None:
         super().__init__(lock, identity, config, **options)
         self._on_assigned = on_assigned
-        self._table_watcher = ReleaseWatcher(lock, self.name, self._on_table_change)
+        self._table_watcher = ReleaseWatcher(lock, self.name, self._on_lock_change)
+        self._watched: Record | None = None  # the last change that a watch reported since the last attempt began
         self._told_held = self._told_draining = frozenset[int]()
 
     @property
@@ -109,18 +110,24 @@ class ShardElector(LeaderElector):
         self._table_watcher.join()
 
     def _attempt(self) -> float:
+        self._watched = None
         retry_after = super()._attempt()
-        if self._attempting and not self._last_error:  # a server in trouble gets no further request
+        if self._last_error:  # a server in trouble gets no further request
+            return retry_after
+        if self._attempting:
             self._watch_table()
+        if self._watched is not None:  # it came during the attempt, which may have changed what this replica holds
+            self._on_lock_change(self._watched)
         return retry_after
 
     def _watch_table(self) -> None:
         if (seen := self._core.observed) is not None:
             self._table_watcher.follow(seen.version)
 
-    def _on_table_change(self, record: Record) -> None:
+    def _on_lock_change(self, record: Record) -> None:
         with self._changed:
-            if self._core.unbalanced(record):
+            self._watched = record
+            if self._core.should_write(record):
                 self._write_soon()
 
     def _on_conflict(self, error: LockConflict) -> None:
@@ -129,7 +136,7 @@ class ShardElector(LeaderElector):
             self._write_soon()
 
     def _write_soon(self) -> None:
-        soon = self._clock.now() + self.config.retry_period * _SPREAD * self._rng.random()
+        soon = self._clock.now() + _SPREAD * self._rng.random()
         if self._core.term is None:
             self._released_at = soon
         else:

@@ -98,8 +98,10 @@ class ShardCore(ElectorCore):
         self.draining -= done
         return bool(done)
 
-    def unbalanced(self, record: Record) -> bool:
-        """Return True if an attempt would take or drain buckets, judging by `record`."""
+    def should_write(self, record: Record) -> bool:
+        """Return True if an attempt would join, take buckets or drain some, judging by `record`."""
+        if self.term is None:
+            return record.holder in ("", SHARDED)
         table = _read(record)
         return self.identity in table and bool(self._takeable(table) or self._surplus(table))
 
