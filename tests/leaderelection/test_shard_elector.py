@@ -8,7 +8,19 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from leaderelection import BUCKETS, Assignment, Config, Leadership, Lock, MemoryLock, NotLeading, Record, ShardElector
+from leaderelection import (
+    BUCKETS,
+    Assignment,
+    Config,
+    Leadership,
+    LeaseLock,
+    Lock,
+    MemoryLock,
+    NotLeading,
+    Record,
+    ShardElector,
+)
+from pysedna.testing import Cluster
 from tests.support.waiting import eventually
 
 # No lease expires during a test, however busy the machine is.
@@ -100,3 +112,19 @@ def test_a_member_that_sees_another_holder_loses_its_lease(start: Start) -> None
     assert not replica.elector.buckets
     with pytest.raises(NotLeading, match="'plain' holds the lock"):
         replica.leadership.guard()
+
+
+def test_replicas_take_over_from_a_plain_leader_and_hand_over_without_waiting_for_a_retry_period(
+    cluster: Cluster, namespace: str, start: Start
+) -> None:
+    lock = LeaseLock(cluster.client, f"{namespace}/shards")
+    plain = lock.create(Record("plain", 600), 20)
+    rare = Config(lease_duration=600, renew_deadline=500, retry_period=100)
+    replicas = [start(lock, rare) for _ in range(3)]
+    eventually(lambda: all(replica.elector.leader == "plain" for replica in replicas))
+    lock.update(Record(), plain.version, 20)
+    eventually(lambda: balanced(replicas))
+    leader = next(replica for replica in replicas if replica.elector.is_leader())
+    leader.stop.set()
+    replicas.remove(leader)
+    eventually(lambda: balanced(replicas) and any(replica.elector.is_leader() for replica in replicas))

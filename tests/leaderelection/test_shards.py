@@ -1,0 +1,280 @@
+"""The rules of sharding, in a simulated cluster with pauses, partitions, drifting clocks and a damaged Lease."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from leaderelection import BUCKETS, Config, LockConflict, MemoryLock, Record, bucket_of
+from leaderelection.core import ElectorCore, Write
+from leaderelection.shards import LEADER, SHARDED, ShardCore
+
+TICK = 0.25  # seconds that each half of a request takes
+DRIFT = 0.1
+SHORT, LONG = Config(8, 6, 1), Config(16, 13, 1)
+EVERYTHING = frozenset(range(LEADER + 1))
+
+
+class Process:
+    """Drives a core as the elector does, one half of a request per tick."""
+
+    def __init__(self, world: World, core: ElectorCore, rate: float) -> None:
+        self.world, self.core, self.rate = world, core, rate
+        self.offset = world.random.uniform(0, 1e6)
+        self.paused_until = self.cut_until = self.busy_until = 0.0
+        self.working: frozenset[int] = frozenset()  # what the user works on: gained, and not confirmed as drained
+        self.stopping = False
+        self.steps = self.run()
+
+    def now(self) -> float:
+        return self.offset + self.world.time * self.rate
+
+    def wall(self) -> int:
+        return int(self.now() * 1e6)
+
+    def acts_on(self) -> frozenset[int]:
+        """Return the buckets for which a request would pass the guard now, even if the process is paused."""
+        term = self.core.term
+        return self.working if term is not None and self.now() < term.deadline else frozenset()
+
+    def run(self) -> Iterator[None]:
+        core = self.core
+        while not self.stopping:
+            if core.term is None:
+                self.working = frozenset()
+                core.campaign()
+            if isinstance(core, ShardCore) and self.world.time >= self.busy_until:
+                self.working -= core.draining
+                core.drained(core.draining)
+            with suppress(TimeoutError):
+                try:
+                    yield from self.attempt()
+                except LockConflict:
+                    continue
+            yield from [None] * self.world.random.randint(1, 4)
+        core.resign()
+        if self.world.time >= self.cut_until:
+            write = core.release(self.world.lock.record, self.wall())
+            yield
+            if write is not None:
+                self.world.deliver(write)
+
+    def attempt(self) -> Iterator[None]:
+        core = self.core
+        core.begin(self.now(), self.wall())
+        if self.world.time < self.cut_until:
+            raise TimeoutError
+        record = self.world.lock.record
+        if self.world.random.random() < 0.3:
+            yield
+        write = core.on_read(record, self.now(), self.wall())
+        if write is None:
+            return
+        core.on_write(write, self.now())
+        if self.world.random.random() < 0.1:
+            yield
+        if self.world.time < self.cut_until:
+            self.world.delayed.append(write)
+            raise TimeoutError
+        stored = self.world.apply(write)
+        yield
+        if self.world.time < self.cut_until:
+            raise TimeoutError
+        core.on_write_response(stored, self.now())
+        self.working |= core.held if isinstance(core, ShardCore) else EVERYTHING
+
+
+class World:
+    """Processes and their lock. After each step, it checks that no two of them may act on one bucket."""
+
+    def __init__(self, seed: int = 0) -> None:
+        self.random = random.Random(seed)
+        self.time = 0.0
+        self.lock = MemoryLock()
+        self.backup = self.lock.record
+        self.delayed: list[Write] = []
+        self.processes: list[Process] = []
+
+    def start(self, kind: type[ElectorCore] = ShardCore, config: Config = SHORT, identity: str = "") -> Process:
+        core = kind(identity or f"p{self.random.randrange(10**6)}", config)
+        self.processes.append(Process(self, core, 1 + self.random.choice([-DRIFT, 0, DRIFT])))
+        return self.processes[-1]
+
+    def apply(self, write: Write) -> Record:
+        if write.replaces is None:
+            return self.lock.create(write.record, 1)
+        return self.lock.update(write.record, write.replaces, 1)
+
+    def deliver(self, write: Write) -> None:
+        with suppress(LockConflict):
+            self.apply(write)
+
+    def run(self, seconds: float) -> None:
+        for _ in range(int(seconds / TICK)):
+            self.time += TICK
+            for process in self.processes:
+                if self.time >= process.paused_until:
+                    next(process.steps, None)
+            shares = self.shares()
+            assert sum(map(len, shares)) == len(frozenset().union(*shares)), f"an overlap at {self.time} s"
+
+    def shares(self) -> list[frozenset[int]]:
+        return [process.acts_on() for process in self.processes]
+
+    def balanced(self) -> bool:
+        """Return True if all buckets are held, in equal shares, by the processes that were not stopped."""
+        shares = [process.acts_on() for process in self.processes if not process.stopping]
+        sizes = [len(share - {LEADER}) for share in shares]
+        return frozenset().union(*shares) == EVERYTHING and max(sizes) - min(sizes) <= 1
+
+    def inject(self, fault: str, config: Config) -> None:
+        process = self.random.choice([process for process in self.processes if not process.stopping] or [self.start()])
+        until = self.time + self.random.choice([1, 4, 10, 20])
+        match fault:
+            case "pause":
+                process.paused_until = until
+            case "partition":
+                process.cut_until = until
+            case "slow drain":
+                process.busy_until = until
+            case "stop":
+                process.stopping = True
+            case "start":
+                self.start(config=config)
+            case "start plain":
+                self.start(ElectorCore, config)
+            case "start twin":
+                self.start(config=config, identity=process.core.identity)
+            case "rolling update":
+                self.start(config=config)
+                self.run(2)
+                process.stopping = True
+            case "late write" if self.delayed:
+                self.deliver(self.delayed.pop(0))
+            case "delete":
+                self.lock.delete()
+            case "garble" if self.lock.record is not None:
+                self.lock.write(replace(self.lock.record, table="{"))
+            case "back up":
+                self.backup = self.lock.record
+            case "restore" if self.backup is not None:
+                self.time += LONG.lease_duration  # the API servers are down for that long
+                self.lock.write(self.backup)
+
+
+def started(replicas: int, seed: int = 0) -> World:
+    world = World(seed)
+    for _ in range(replicas):
+        world.start()
+    world.run(8)
+    return world
+
+
+FAULTS = ["pause", "partition", "slow drain", "stop", "start", "start plain", "start twin", "rolling update"]
+FAULTS += ["late write", "delete", "garble", "back up", "restore"]
+
+
+@settings(max_examples=50)
+@given(
+    st.lists(st.tuples(st.sampled_from(FAULTS), st.sampled_from([0, 0.5, 2, 10])), min_size=12, max_size=25),
+    st.integers(),
+)
+def test_no_bucket_ever_has_two_holders_and_the_shares_become_equal(faults: list[tuple[str, float]], seed: int) -> None:
+    assert SHORT.safe(drift=DRIFT)
+    assert LONG.safe(drift=DRIFT)
+    # The creator of a missing Lease cannot know of longer durations than its own.
+    configs = [SHORT] if any(fault == "delete" for fault, _ in faults) else [SHORT, LONG]
+    world = World(seed)
+    for _ in range(2):
+        world.start(config=world.random.choice(configs))
+    for fault, seconds in faults:
+        world.run(seconds)
+        world.inject(fault, world.random.choice(configs))
+    world.run(10)
+
+    for process in world.processes:
+        process.stopping = True
+    for _ in range(3):
+        world.start()
+    for _ in range(20):
+        world.run(4)
+        if world.balanced():
+            return
+    pytest.fail(f"the shares are {[len(share) for share in world.shares()]}")
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_the_buckets_of_a_killed_replica_move_within_a_lease_and_two_retry_periods(seed: int) -> None:
+    world = started(4, seed)
+    assert world.balanced()
+    for process in world.processes:
+        process.offset, process.rate = process.now() - world.time, 1
+    killed = next(process for process in world.processes if LEADER in process.acts_on())
+    killed.stopping, killed.paused_until = True, float("inf")
+    world.run(SHORT.lease_duration + 2 * SHORT.retry_period + 4 * TICK)  # the ticks are for the requests
+    assert world.balanced()
+
+
+def test_the_leader_stays_when_others_come_and_go() -> None:
+    world = started(1)
+    for _ in range(3):
+        other = world.start()
+        world.run(3)
+        assert [process.core.leads(process.now()) for process in (world.processes[0], other)] == [True, False]
+        other.stopping = True
+
+
+GARBLED = [
+    "",
+    "{",
+    "{}",
+    "[]",
+    '{"a": {}}',
+    '{"a": {"startTime": 1, "renewTime": 1, "leaseDuration": 1, "buckets": [999]}}',
+]
+
+
+@pytest.mark.parametrize("table", [None, *GARBLED])
+def test_members_keep_their_buckets_and_no_other_is_free_after_the_table_is_lost(table: str | None) -> None:
+    world = started(3)
+    before = world.shares()
+    world.processes[2].stopping, world.processes[2].paused_until = True, float("inf")
+    if table is None:
+        world.lock.delete()
+    else:
+        world.lock.write(Record(SHARDED, 8, table=table))
+    world.start()
+    world.run(7)
+    assert world.shares() == [*before[:2], frozenset(), frozenset()]
+    world.run(8)
+    assert world.balanced()
+
+
+def test_a_member_takes_nothing_from_a_table_that_lacks_its_last_write() -> None:
+    world = started(1)
+    alone = world.lock.record
+    assert alone is not None
+    other = world.start()
+    world.run(5)
+    other.cut_until = float("inf")
+    world.lock.write(alone)
+    world.run(5)  # fails if the first one takes back what the other still holds
+
+
+def test_a_member_stops_if_the_table_gives_its_bucket_to_another() -> None:
+    world = started(1)
+    record, member = world.lock.record, world.processes[0]
+    assert record is not None
+    edited = replace(record, table=record.table.replace(member.core.identity, "other"))
+    assert member.core.on_read(edited, member.now(), member.wall()) is None
+    assert member.core.loss == "'other' holds bucket 0"
+
+
+def test_the_bucket_of_a_key_never_changes() -> None:
+    assert bucket_of("123456789") == 0xCBF43926 % BUCKETS  # the check value of CRC-32
