@@ -84,11 +84,12 @@ def _check_split_by_namespace(manager: Manager, resources: Resources) -> None:
 
 def _manager(module: ControllerModule, options: Options, instance: Instance) -> Manager:
     """Return the manager that `pysedna run` creates in the pods of an instance."""
+    lease = ObjectKey(options.home, lease_name(options.name, instance.namespaces))
     manager = Manager(
         Client(cast(Backend, _NoCluster(options.home))),
         name=options.name,
         namespaces=instance.namespaces or None,
-        leader_election=LeaderElection(ObjectKey(options.home, lease_name(options.name, instance.namespaces))),
+        leader_election=LeaderElection(lease, sharded=options.sharded),
         http=None,
     )
     module.add_to(manager)

@@ -199,7 +199,8 @@ def _deployment(instance: Instance, declared: Declarations, options: Options) ->
         "kind": "Deployment",
         "metadata": {"name": instance.name, "namespace": options.home, "labels": labels},
         "spec": {
-            "replicas": 2,
+            # If the manifest had a number, each `kubectl apply` would undo `kubectl scale`.
+            **({} if options.sharded else {"replicas": 2}),
             "selector": {"matchLabels": labels},
             "template": {"metadata": {"labels": labels}, "spec": pod},
         },
@@ -216,6 +217,7 @@ def _container(instance: Instance, declared: Declarations, options: Options) -> 
         "args": [
             f"--name={options.name}",
             *(f"--namespace={namespace}" for namespace in instance.namespaces),
+            *(["--sharded"] if options.sharded else []),
             f"--http=:{_HTTP_PORT}",
             "--log-format=json",
         ],
