@@ -26,6 +26,8 @@ from pysedna.sedna.jobs.children.references import references, resolve
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.children.workload import manifests, workloads_of
 from pysedna.sedna.jobs.kinds import JOB_KINDS
+from pysedna.sedna.jobs.reconcile.inputs import with_inputs
+from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 from pysedna.testing import ControlPlane, reconcile_once
 
 pytestmark = pytest.mark.kube
@@ -260,7 +262,8 @@ class Player:
 
     def assert_whole(self, job: Job[Any], children: list[Object]) -> None:
         workloads = workloads_of(job, self.kind.workers(job, JobOptions()), self.kind.lifecycle.workload_kind)
-        wanted, _ = manifests(job, workloads, resolve(self.inputs(job), self.read, JobOptions().host_paths))
+        found = resolve(self.inputs(job), self.read, JobOptions().host_paths)
+        wanted, _ = manifests(job, with_inputs(JobSnapshot(job, workloads, found, Observed(), "")).workloads, found)
         for child in children:
             manifest = wanted[GroupVersionKind(child.api_version, child.kind)][child.name]
             assert list(lost(manifest["spec"], child.to_dict()["spec"])) == [], child.key
