@@ -78,7 +78,7 @@ class ShardElector(LeaderElector):
         super().__init__(lock, identity, config, **options)
         self._on_assigned = on_assigned
         self._table_watcher = ReleaseWatcher(lock, self.name, self._on_lock_change)
-        self._watched: Record | None = None  # the last change that a watch reported since the last attempt began
+        self._watched: Record | None = None  # the last change that a watch reported since the last attempt
         self._told_held = self._told_draining = frozenset[int]()
 
     @property
@@ -110,14 +110,16 @@ class ShardElector(LeaderElector):
         self._table_watcher.join()
 
     def _attempt(self) -> float:
-        self._watched = None
         retry_after = super()._attempt()
         if self._last_error:  # a server in trouble gets no further request
             return retry_after
         if self._attempting:
             self._watch_table()
-        if self._watched is not None:  # it came during the attempt, which may have changed what this replica holds
-            self._on_lock_change(self._watched)
+        with self._changed:
+            # A change that came during the attempt was judged by what this replica held before.
+            if self._watched is not None and self._core.should_write(self._watched):
+                self._write_soon()
+            self._watched = None
         return retry_after
 
     def _watch_table(self) -> None:

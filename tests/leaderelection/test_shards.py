@@ -276,5 +276,27 @@ def test_a_member_stops_if_the_table_gives_its_bucket_to_another() -> None:
     assert member.core.loss == "'other' holds bucket 0"
 
 
+def test_a_plain_elector_waits_for_the_member_with_the_longest_lease() -> None:
+    world = started(1)
+    slow = world.start(config=LONG)
+    world.run(5)
+    slow.cut_until = float("inf")
+    world.run(1)
+    world.processes[0].cut_until = float("inf")
+    plain = world.start(ElectorCore)
+    world.run(22)
+    assert plain.acts_on() == EVERYTHING
+
+
+def test_the_deadline_counts_from_when_the_write_was_sent() -> None:
+    world, core = World(), ShardCore("a", SHORT)
+    core.campaign()
+    write = core.on_read(world.lock.record, 0, 1)
+    assert write is not None
+    core.on_write(write, 1)
+    core.on_write_response(world.apply(write), 5)
+    assert (core.leads(6.9), core.leads(7)) == (True, False)
+
+
 def test_the_bucket_of_a_key_never_changes() -> None:
     assert bucket_of("123456789") == 0xCBF43926 % BUCKETS  # the check value of CRC-32
