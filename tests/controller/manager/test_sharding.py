@@ -145,6 +145,24 @@ def test_a_replica_forgets_the_objects_that_it_gives_up_and_counts_only_its_own_
     assert sorted(forgotten) == sorted(key for key in KEYS if bucket_of(str(key)) >= 64)
 
 
+def test_a_deletion_that_was_seen_while_another_replica_had_the_key_counts_as_evidence(run, client):
+    def reconcile(obj, context):
+        if obj["metadata"]["name"] == MOVING.name:
+            context.apply_children([{"apiVersion": "v1", "kind": "Secret", "metadata": {"namespace": "other"}}])
+
+    first, secrets = replica(client, "a"), client.resource(SECRET)
+    controller = first.reconciler(CONFIG_MAP, reconcile, owns=[SECRET])
+    run(first)
+    eventually(lambda: secrets.list().items)
+    running = run(idle := replica(client, "b"))
+    eventually(lambda: buckets(idle) == [64])
+    client.resource(CONFIG_MAP).delete(MOVING)
+    eventually(lambda: controller.cache.informer.lister.get(MOVING).deletion_timestamp)
+    assert secrets.list().items
+    running.stop()
+    eventually(lambda: not secrets.list().items)
+
+
 def test_a_runnable_that_needs_a_leader_runs_on_one_replica(run, client):
     started, managers = [], [replica(client, name) for name in "ab"]
     for manager in managers:
