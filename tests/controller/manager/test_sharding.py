@@ -104,7 +104,7 @@ def test_gained_keys_are_reconciled_on_current_caches_and_selected_as_at_a_start
     excluded = sorted(KEYS, key=lambda key: bucket_of(str(key)))[-2]
 
     def reconcile(key, context):
-        seen[key] = context.client.resource(SECRET).get("default/leftover").labels.get("age")
+        seen[key] = first.informers.informer(SECRET).lister.get("default/leftover").labels.get("age")
 
     watches = [Watch(SECRET, lambda obj: [MOVING], [lambda event: event.old is None])]
     predicates = [lambda event: event.object.key != excluded]
