@@ -19,7 +19,7 @@ from informers import Event
 
 ONE_COMPUTING, TWO_COMPUTING, ONE, FOUR = "computing, 1 replica", "computing, 2 replicas", "1 replica", "4 replicas"
 CPU, MOVED = "CPU s of the busiest", "takeover, s"
-COMPUTE_MS, COMPUTED, COUNT, PROBES = 50, 60, 400, 40
+COMPUTE_MS, COMPUTED, COUNT, PROBES = 50, 100, 400, 40
 LEASE, RENEW, RETRY = 6, 4, 1  # seconds; shorter than the defaults, to keep the run short
 
 ABOUT = """
