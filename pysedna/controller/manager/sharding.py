@@ -14,12 +14,11 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from queue import Empty, SimpleQueue
 
-from prometheus_client import CollectorRegistry, Gauge
-
 from informers import ObjectKey
-from leaderelection import BUCKETS, Assignment, bucket_of
+from leaderelection import Assignment, bucket_of
 from pysedna.controller.manager.election import Campaign
 from pysedna.controller.reconcile.controller import Controller
+from pysedna.controller.reconcile.metrics import CollectorRegistry, register_buckets
 
 _log = logging.getLogger(__name__)
 _POLL = 0.1
@@ -50,8 +49,7 @@ class Sharding:
         self._buckets = frozenset[int]()
         self._draining: set[int] = set()
         self._next_warning = 0.0
-        description = f"Number of buckets of keys that this replica reconciles, out of {BUCKETS}"
-        Gauge("pysedna_shard_buckets", description, registry=registry).set_function(lambda: len(self._buckets))
+        register_buckets(registry, lambda: len(self._buckets))
 
     def has(self, key: ObjectKey) -> bool:
         """Whether a reconcile of `key` may start on this replica. Thread-safe."""

@@ -96,6 +96,13 @@ class ControllerMetrics:
         return observe
 
 
+def register_buckets(registry: CollectorRegistry, count: Callable[[], int]) -> None:
+    """Export how many buckets a sharded replica has. `count` is called for each scrape."""
+    Gauge("pysedna_shard_buckets", "Number of buckets that this replica reconciles", registry=registry).set_function(
+        count
+    )
+
+
 class ProcessRegistry(CollectorRegistry):
     """The registry of a process with one manager: its own metrics, then those of the default registry.
 
