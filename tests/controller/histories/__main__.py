@@ -13,6 +13,7 @@ from pathlib import Path
 
 from pysedna.testing import ControlPlane
 from tests.controller.histories.play import CONTROLLERS, Ending, play_seeds
+from tests.controller.histories.scenario import MODES, draw
 from tests.support.waiting import TIMEOUT
 
 
@@ -21,9 +22,13 @@ def main() -> int:
     parser.add_argument("seeds", nargs="*", type=_seeds, help="such as 17 or 1-500; by default 100 new ones")
     parser.add_argument("--side-by-side", type=int, default=5 * len(os.sched_getaffinity(0)), metavar="HISTORIES")
     parser.add_argument("--patience", type=float, default=TIMEOUT, metavar="SECONDS", help="for the right ending")
+    parser.add_argument("--mode", choices=sorted(set(MODES)), help="skip the seeds that have another mode")
     options = parser.parse_args()
     first = random.randrange(10**6)
     seeds = [seed for each in options.seeds or [range(first, first + 100)] for seed in each]
+    seeds = [seed for seed in seeds if options.mode in (None, draw(seed).mode)]
+    if not seeds:
+        parser.error(f"none of the seeds has the mode {options.mode}")
     started, folder = time.monotonic(), Path(tempfile.mkdtemp(prefix="histories-"))
     totals: Counter[str] = Counter()
     with ControlPlane(controllers=CONTROLLERS) as plane:

@@ -2,6 +2,7 @@
 
 import secrets
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from typing import Any
 
 import msgspec
@@ -13,6 +14,8 @@ from tests.controller.histories.world import CONFIG_MAP, JOB, SECRET, World
 from workqueue import ItemExponentialFailureRateLimiter
 
 Stages = list[list[Json]]
+Applying = Callable[[str, Context], AbstractContextManager[None]]
+"""Surrounds each call of `apply_children`. It gets a text that names the reconciler and the App."""
 
 
 class AppSpec(msgspec.Struct):
@@ -68,7 +71,7 @@ class Operator:
     def desired(self, role: str, app: Object) -> Stages:
         return self.roles[role](app.name, msgspec.convert(app.to_dict()["spec"], AppSpec))
 
-    def setup(self, manager: Manager) -> None:
+    def setup(self, manager: Manager, applying: Applying) -> None:
         world, scenario = self._world, self._scenario
         app_class, _ = custom_kinds(world.group)
         owns = [Owns(CONFIG_MAP), Owns(SECRET, update=False), Owns(world.part, ready=is_working)]
@@ -77,7 +80,7 @@ class Operator:
         for role in self.roles:
             manager.reconciler(
                 app_class,
-                self._reconcile_function(role),
+                self._reconcile_function(role, applying),
                 finalize=self._finalize_function(role) if scenario.finalizes else None,
                 name=f"{world.name}-{role}",
                 owns=owns,
@@ -107,7 +110,7 @@ class Operator:
     def _sidecar_children(self, name: str, spec: AppSpec) -> Stages:
         return [[self._world.manifest(self._world.part, f"{name}-sidecar", spec={"value": str(spec.value)})]]
 
-    def _reconcile_function(self, role: str) -> Callable[[Any, Context], Any]:
+    def _reconcile_function(self, role: str, applying: Applying) -> Callable[[Any, Context], Any]:
         def prepare(app: Any) -> Stages:
             if self._scenario.finalizes:
                 self.buckets.add((role, app.metadata.uid))
@@ -118,10 +121,14 @@ class Operator:
             return self.roles[role](app.name, app.spec)
 
         def reconcile(app: Any, context: Context) -> None:
-            context.apply_children(*prepare(app))
+            stages = prepare(app)
+            with applying(f"{role} of {app.metadata.name}", context):
+                context.apply_children(*stages)
 
         async def reconcile_async(app: Any, context: Context) -> None:
-            await context.apply_children_async(*prepare(app))
+            stages = prepare(app)
+            with applying(f"{role} of {app.metadata.name}", context):
+                await context.apply_children_async(*stages)
 
         return reconcile_async if self._scenario.is_async else reconcile
 

@@ -113,7 +113,7 @@ class Judge:
             return False
         is_foreground = "foregroundDeletion" in deleted.finalizers  # the children beside the App go first
         is_tampered = owner in self.user.tampered  # a child without its owner reference looks orphaned
-        if any(deleted.resource_version in replica.seen_versions for replica in self.deployment.replicas):
+        if self.deployment.has_seen(deleted.resource_version):
             return is_foreground and is_tampered  # all that is left suggests a second request, which has orphaned them
         return is_foreground or is_tampered or not self.witness.had_referring_secret(deleted)
 

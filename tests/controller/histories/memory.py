@@ -12,6 +12,7 @@ from types import CodeType, FrameType, FunctionType, ModuleType
 _OUTSIDE = (type, ModuleType, CodeType, FrameType, logging.Logger)
 _SKIPPED_MODULES = (
     "tests.controller.histories.apps",  # the test's own state
+    "tests.controller.histories.replicas",
     "pysedna.controller.events",  # a bounded cache of recent events, in order to count repetitions
     "informers.objects.source",  # a bounded cache of the fields that the client has decoded last
 )

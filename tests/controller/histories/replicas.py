@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import json
 import random
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from functools import partial
 from typing import Any
 
 import leaderelection
 from informers import BackoffConfig, Client, ReflectorConfig
-from pysedna import Manager
-from pysedna.controller import LeaderElection, LeadershipLost
+from pysedna import Context, Manager
+from pysedna.controller import ControllerError, LeaderElection, LeadershipLost
 from tests.controller.histories.apps import Operator
 from tests.controller.histories.faults import REQUEST_TIMEOUT, Network
 from tests.controller.histories.proxy import Proxy, Request, Response
@@ -36,7 +39,7 @@ class Replica:
             reflector_config=ReflectorConfig(backoff=BackoffConfig(0.05, 0.4)),
             **deployment.manager_options(),
         )
-        deployment.operator.setup(self.manager)
+        deployment.operator.setup(self.manager, partial(deployment.applying, self))
         world.log(name, f"starts behind {self.proxy.url}")
         self.running = RunningManager(self.manager)
 
@@ -46,6 +49,11 @@ class Replica:
         self.is_ending = True
         self.is_killed |= kill
         self.running.request_stop()
+
+    def freeze(self, seconds: float) -> None:
+        """Stand in for SIGSTOP: nothing gets in or out, and reconciles pause before they write. Other threads go on."""
+        self._world.log(self.name, f"is frozen for {seconds:.1f} s")
+        self.proxy.freeze(seconds)
 
     def close(self) -> None:
         """Stop it if it still runs, and wait for that."""
@@ -58,7 +66,7 @@ class Replica:
 
     def is_busy(self) -> bool:
         queues = [controller.status().queue for controller in self.manager.controllers()]
-        return self.is_ending or any(queue.ready or queue.processing for queue in queues)
+        return self.is_ending or self.proxy.is_frozen or any(queue.ready or queue.processing for queue in queues)
 
     def _decide(self, request: Request) -> Response | None:
         return None if self.is_killed else self._network.carry(request, self.name)
@@ -73,11 +81,14 @@ class Deployment:
     """Keeps `size` replicas running. A subclass adds its options for the manager, and its way to disturb them."""
 
     size = 1
+    disturbance_rate = 0.04
+    """The share of the steps at which `disturb` is called."""
 
     def __init__(self, world: World, operator: Operator, network: Network, kubeconfig: str) -> None:
         self.world, self.operator, self.network, self.kubeconfig = world, operator, network, kubeconfig
         self.replicas: list[Replica] = []
         self.ended: list[Replica] = []
+        self._latest: dict[str, Replica] = {}  # the replica that has last begun each work
         self._dice = random.Random(f"replicas {world.scenario.seed}")
 
     def manager_options(self) -> dict[str, Any]:
@@ -88,6 +99,26 @@ class Deployment:
         for replica in self.replicas:
             if replica.manager.is_leader() and not replica.is_ending:
                 replica.stop(kill=self._dice.random() < 0.4)
+
+    @contextmanager
+    def applying(self, replica: Replica, work: str, context: Context) -> Iterator[None]:
+        """Report a reconcile that may still write after another replica has begun the same work."""
+        self._latest[work] = replica
+        self._interrupt(replica)
+        try:
+            yield
+        finally:
+            if (other := self._latest[work]) is not replica:
+                with suppress(ControllerError):
+                    context.check()
+                    self.world.report(f"two replicas at once: {replica.name} and {other.name} in {work}")
+
+    def _interrupt(self, replica: Replica) -> None:
+        """Called in the middle of each reconcile."""
+
+    def has_seen(self, version: str) -> bool:
+        """Whether a watch has brought this version of an App to the replica that is responsible for it."""
+        return any(version in replica.seen_versions for replica in self.replicas)
 
     def maintain(self) -> None:
         """Start replicas in place of those that have ended."""
@@ -125,4 +156,41 @@ class Elected(Deployment):
         return {"leader_election": LeaderElection(f"{self.world.near}/leader", config)}
 
 
-DEPLOYMENTS = {"single": Deployment, "elected": Elected}
+class Sharded(Deployment):
+    """Three replicas that all work. They are stopped, killed and frozen, and scaled to between one and four."""
+
+    size = 3
+    disturbance_rate = 0.1
+    # All replicas write the Lease. With shorter durations, they keep losing it on a busy machine.
+    _CONFIG = leaderelection.Config(lease_duration=15, renew_deadline=12, retry_period=2)
+
+    def manager_options(self) -> dict[str, Any]:
+        return {"leader_election": LeaderElection(f"{self.world.near}/leader", self._CONFIG, sharded=True)}
+
+    def disturb(self) -> None:
+        action = self._dice.choice(("stop", "kill", "freeze", "scale"))
+        running = [replica for replica in self.replicas if not replica.is_ending]
+        self._dice.shuffle(running)
+        if action == "scale":
+            self.size = self._dice.choice([size for size in (1, 2, 3, 4) if size != self.size])
+            self.world.log("user", f"scales to {self.size} replicas")
+            for replica in running[self.size :]:
+                replica.stop()
+        elif running and action == "freeze":
+            self._freeze(running[0])
+        elif running:
+            running[0].stop(kill=action == "kill")
+
+    def has_seen(self, version: str) -> bool:
+        return all(version in replica.seen_versions for replica in self.replicas)  # the App may have moved to any
+
+    def _interrupt(self, replica: Replica) -> None:
+        if self.network.is_faulty and self._dice.random() < 0.01:
+            self._freeze(replica)
+        replica.proxy.wait_while_frozen()
+
+    def _freeze(self, replica: Replica) -> None:
+        replica.freeze(self._dice.uniform(0.1, 1.5) * self._CONFIG.lease_duration)
+
+
+DEPLOYMENTS = {"single": Deployment, "elected": Elected, "sharded": Sharded}

@@ -6,7 +6,7 @@ import random
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-MODES = ("single", "single", "elected")
+MODES = ("single", "single", "elected", "sharded")
 REQUEST_FAULTS = ("error", "throttle", "reset", "lose_response", "slow_response", "land_late", "time_out")
 WATCH_FAULTS = ("delay", "expire", "reset")
 OPERATIONS = (
@@ -59,17 +59,17 @@ def draw(seed: int) -> Scenario:
     def chance(probability: float) -> bool:
         return dice.random() < probability
 
-    has_job = chance(0.35)
+    has_job, mode = chance(0.35), dice.choice(MODES)
     return Scenario(
         seed,
-        mode=dice.choice(MODES),
+        mode=mode,
         is_async=chance(0.25),
         finalizes=chance(0.6),
         has_far_children=chance(0.8),
         has_sidecar=chance(0.3),
         has_job=has_job,
         adopts=chance(0.2),
-        disturbs_replicas=chance(0.5),
+        disturbs_replicas=chance(0.5) or mode == "sharded",
         fault_rate=dice.choice((0.1, 0.25, 0.45)),
         request_faults=[name for name in REQUEST_FAULTS if chance(0.45)],
         watch_faults=[name for name in WATCH_FAULTS if chance(0.6)],
