@@ -490,7 +490,7 @@ def test_children_that_were_orphaned_are_not_taken_back_from_a_stale_cache() -> 
     ("target", "fault", "symptom"),
     [
         ("children.retention.is_deletable", lambda child, owner: True, "was deleted"),
-        ("children.retention._DATA", (), "was deleted"),
+        ("children.retention.DATA", (), "was deleted"),
         ("children.fields._inheritable", lambda fields: {}, "token"),
         ("children.marks._is_mark", lambda name: False, "marks in its pod template"),
         ("manager.manager.default_name", lambda kind, manager: "shop", "was deleted|finalizer|no rest"),
