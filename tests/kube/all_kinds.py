@@ -8,6 +8,7 @@ from typing import Any
 from informers import Client, Object, ObjectKey
 from pysedna.controller import owner_reference
 from pysedna.sedna.edge.stages import put
+from pysedna.sedna.jobs.learning.lifecycle import WAITING_FOR_SAMPLES
 
 SEDNA = "sedna.io/v1alpha1"
 SOON_OVER = {
@@ -103,4 +104,4 @@ def learn(client: Client, create: Callable[[str, str, dict[str, Any]], ObjectKey
 def _waits_for_samples(job: Object | None) -> bool:
     """Whether the job has found everything that it refers to."""
     conditions = (job.to_dict().get("status") or {}).get("conditions") if job is not None else None
-    return bool(conditions) and "reason" not in conditions[-1]
+    return bool(conditions) and conditions[-1].get("reason") == WAITING_FOR_SAMPLES

@@ -15,6 +15,7 @@ from pysedna.localcluster.controllers import setup_nodes
 from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import add_job_controller
 from pysedna.sedna.jobs.kinds import JOB_KINDS
+from pysedna.sedna.jobs.learning.lifecycle import WAITING_FOR_SAMPLES
 from pysedna.testing import Cluster
 from tests.sedna.jobs import make
 from tests.support.managers import RunningManager
@@ -98,7 +99,7 @@ def other_jobs(client: Client, create: Callable[..., Object]) -> Callable[..., l
 def runs(job: Object | None, active: int) -> bool:
     status = job.to_dict().get("status", {}) if job is not None else {}
     if job is not None and job.kind == IL:  # it counts no workers, but says what it waits for
-        return "conditions" in status and "reason" not in status["conditions"][-1]
+        return "conditions" in status and status["conditions"][-1].get("reason") == WAITING_FOR_SAMPLES
     return bool(status.get("active") == active)
 
 
