@@ -180,7 +180,7 @@ class Controller:
         self._selected_only = selected_only and bool(self.cache.options.labels or self.cache.options.fields)
         self._own_writes = OwnWrites(self.caches)
         self._resync = Resync(resync, clock.now)
-        self._missing: set[GroupVersionKind] = set()  # the optional kinds that are not served
+        self._missing: set[tuple[GroupVersionKind, int]] = set()  # the optional kinds that are not served, see `tick`
         self._lock = threading.Lock()
         self._active = self._runs = self._failures = 0
         self._seconds = 0.0
@@ -515,8 +515,11 @@ class Controller:
 
 def tick(controller: Controller) -> None:
     """Do the periodic work of a controller. `Controller.run` calls this four times per second."""
-    missing = {cache.kind for cache in controller.caches if cache.is_absent()}
-    if missing - controller._missing:  # no event tells that a kind without objects was removed
+    # No event tells that a kind without objects was removed. It may even have come and gone since the last tick, and a
+    # reconcile may have seen it. Then it has been listed once more, so remember each kind with its number of lists.
+    absent = [cache for cache in controller.caches if cache.is_absent()]
+    missing = {(cache.kind, sum(source.snapshots for source in cache.informer.status().sources)) for cache in absent}
+    if missing - controller._missing:
         controller._requeue_all()
     controller._missing = missing
     controller._resync_keys(controller._resync.take_due(), "its resync is due")

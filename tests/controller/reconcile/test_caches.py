@@ -3,6 +3,8 @@
 import asyncio
 from collections.abc import Callable
 from concurrent.futures import Future
+from dataclasses import replace
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -11,6 +13,7 @@ import pytest
 from informers import ForbiddenError, Object, ObjectKey, ReflectorConfig
 from informers.kinds import CRD, NODE, SECRET, SERVICE
 from pysedna.controller import ALL_NAMESPACES, CacheOptions, Context, Manager, Owns, Watch, create_or_update, named_by
+from pysedna.controller.reconcile.controller import tick
 from pysedna.testing import FakeClient
 from tests.support.http import http_get
 from tests.support.managers import RunningManager
@@ -228,6 +231,18 @@ def test_a_forbidden_namespace_does_not_block_the_others(fake, run, monkeypatch)
     forbidden.clear()
     eventually(lambda: "b/parent" in runs)
     assert controller.status().last_error == ""
+
+
+def test_a_kind_that_came_and_went_between_two_ticks_causes_a_reconcile(fake, monkeypatch):
+    controller = Manager(fake, name="m", http=None).controller("c", SECRET, Runs(), owns=[Owns(MISSING, optional=True)])
+    informer, requeues = controller.caches[-1].informer, []
+    status = informer.status()
+    monkeypatch.setattr(controller, "_requeue_all", lambda: requeues.append(snapshots))
+    for snapshots in (0, 0, 1, 1):
+        sources = [replace(source, failure="not found", snapshots=snapshots) for source in status.sources]
+        monkeypatch.setattr(informer, "status", partial(replace, status, sources=sources))
+        tick(controller)
+    assert requeues == [0, 1]
 
 
 @pytest.mark.slow
