@@ -3,8 +3,7 @@
 from hypothesis import Phase, settings
 from hypothesis.stateful import run_state_machine_as_test
 
-from workqueue.testing import QueueModel
-from workqueue.testing.model import Queued
+from tests.workqueue.testing.model import Queued, QueueModel
 
 
 class HandedOutTwice(QueueModel):

@@ -1,9 +1,7 @@
-"""The kit as its users see it: what a failure tells, and queues that can do less."""
+"""What a failure of `queue_machine` shows, and queues with fewer capabilities."""
 
 from __future__ import annotations
 
-import subprocess
-import sys
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 
@@ -11,15 +9,16 @@ import pytest
 from hypothesis import Phase, settings
 from hypothesis.stateful import run_state_machine_as_test
 
+from tests.workqueue.testing.adapter import QueueAdapter, QueueCapabilities
 from tests.workqueue.testing.faults import HandedOutTwice, LastComesFirst, find
+from tests.workqueue.testing.machine import RuleBroken, queue_machine
+from tests.workqueue.testing.model import QueueModel
 from tests.workqueue.testing.model_adapter import ModelAdapter
-from workqueue.testing import QueueAdapter, QueueCapabilities, QueueModel
-from workqueue.testing.machine import RuleBroken, queue_machine
 
 MAX_AGE = 6.0
 
 
-# -- what the user sees
+# -- what a failure shows
 
 
 @pytest.mark.slow
@@ -129,18 +128,6 @@ def test_a_smaller_queue_passes_only_with_its_capability_off(
     find(queue_machine(make, capabilities=can, max_priority_age=max_age, call_timeout=0.0), 15)
     with pytest.raises(AssertionError):
         find(queue_machine(make, max_priority_age=max_age, call_timeout=0.0), 300)
-
-
-def test_without_hypothesis_only_the_machine_is_missing() -> None:
-    code = (
-        "import sys; sys.modules['hypothesis'] = None\n"
-        "import workqueue.testing\n"
-        "try: import workqueue.testing.machine\n"
-        "except ImportError as error: print(error)\n"
-    )
-    shown = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout
-    assert "workqueue.testing.machine needs hypothesis" in shown
-    assert "pip install hypothesis" in shown
 
 
 def test_an_adapter_of_another_class_is_refused_with_its_missing_methods() -> None:

@@ -1,4 +1,4 @@
-"""`QueueModel`: a simple reference implementation of the work queue's rules, for `workqueue.testing.machine`.
+"""`QueueModel`: a simple reference implementation of the work queue's rules, for `queue_machine`.
 
 It keeps one dict of items and scans it: easy to verify, but far too slow for use. Time passes only by `advance`, and
 items become ready at the moment when they are due.

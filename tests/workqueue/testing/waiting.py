@@ -7,8 +7,8 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any, Generic, TypeVar
 
-from workqueue.testing.adapter import Call
-from workqueue.testing.clock import FakeClock
+from tests.workqueue.testing.adapter import Call
+from workqueue.testing import FakeClock
 
 __all__ = ["ThreadCall", "WatchedClock", "wait_until_finished"]
 

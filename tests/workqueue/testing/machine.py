@@ -1,7 +1,7 @@
 """`queue_machine`: a Hypothesis state machine that compares any work queue with `QueueModel`.
 
 Hypothesis runs random sequences of adds, gets, cancellations, waiting calls, shutdowns and clock changes on both, and
-shrinks those that fail. `RuleBroken` then lists the steps. This module needs hypothesis.
+shrinks those that fail. `RuleBroken` then lists the steps.
 """
 
 from __future__ import annotations
@@ -15,16 +15,13 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Any, ClassVar
 
-from workqueue.core import AGEING_INTERVAL
-from workqueue.testing.adapter import Call, QueueAdapter, QueueCapabilities, check_adapter
-from workqueue.testing.model import QueueModel, exponential
-from workqueue.testing.waiting import wait_until_finished
+from hypothesis import strategies as st
+from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
 
-try:
-    from hypothesis import strategies as st
-    from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
-except ModuleNotFoundError as error:
-    raise ImportError(f"workqueue.testing.machine needs hypothesis ({error}): pip install hypothesis") from error
+from tests.workqueue.testing.adapter import Call, QueueAdapter, QueueCapabilities, check_adapter
+from tests.workqueue.testing.model import QueueModel, exponential
+from tests.workqueue.testing.waiting import wait_until_finished
+from workqueue.core import AGEING_INTERVAL
 
 __all__ = ["RuleBroken", "queue_machine"]
 

@@ -1,7 +1,7 @@
 """`QueueAdapter`, through which the test tools use a queue, and `QueueCapabilities`, which describes what it supports.
 
-Adapters return plain values instead of raising, since every queue has its own exceptions. `workqueue.testing.adapters`
-has the adapters for the queues of this package.
+Adapters return plain values instead of raising, since every queue has its own exceptions. `adapters.py` has the
+adapters for our queues.
 """
 
 from __future__ import annotations
