@@ -1,14 +1,12 @@
 """Public bug reports about work queues: what was reported there cannot happen here.
 
-The docstring of a test names the reports. `ELSEWHERE` says where the others are, which are rules of other test files.
+The docstring of a test names the reports.
 """
 
 from __future__ import annotations
 
-import re
 import threading
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -17,45 +15,6 @@ from tests.workqueue.background import Background
 from workqueue import BucketRateLimiter, NotProcessing, ShutDown, WorkQueue
 from workqueue.metrics import PrometheusMetricsProvider
 from workqueue.testing import FakeClock
-
-TESTS = Path(__file__).parent.parent
-QUEUE, CORE, LIMITERS = ("workqueue/test_queue", "workqueue/test_core", "workqueue/test_rate_limiters")
-
-ELSEWHERE = {
-    "client-go#382: without a handler no resync ever fires, also not for one that comes later":
-        "informers/cache/test_informer_lifecycle.test_a_late_handler_is_resynced_although_the_informer_has_no_resync_period",
-    "kubernetes#101928: shutdown does not wait for what is in process":
-        f"{QUEUE}.test_drain_returns_true_when_everything_ready_and_in_process_is_done",
-    "kubernetes#131200: is what is queued still handed out after shutdown?":
-        f"{QUEUE}.test_shut_down_hands_out_ready_items_and_then_raises",
-    "kubernetes#141079: a drain returns although items are queued":
-        f"{QUEUE}.test_drain_returns_true_when_everything_ready_and_in_process_is_done",
-    "kubernetes#141079: a drain returns before a re-run": f"{QUEUE}.test_drain_waits_for_a_rerun",
-    "kubernetes#141079: the second of two drains hangs": f"{QUEUE}.test_two_drains_both_return",
-    "kubernetes#110642, #112325, #126027: an add does not cancel the delayed add of the item, which runs twice":
-        f"{CORE}.test_add_makes_a_delayed_item_ready_now_and_drops_its_delay",
-    "kubernetes#112328: a delayed add of an item that is ready runs it twice":
-        f"{CORE}.test_add_after_of_a_ready_item_does_not_queue_it_twice",
-    "kubernetes#138743: failures that nobody forgets are kept for ever":
-        f"{LIMITERS}.test_entries_idle_for_twice_max_delay_are_dropped",
-    "kubernetes#105031: the queue keeps objects that it has handed out":
-        f"{QUEUE}.test_the_queue_keeps_no_item_it_has_handed_out",
-    "controller-runtime#3239: get is stuck at shutdown": f"{QUEUE}.test_shut_down_wakes_all_getters",
-    "controller-runtime#3157: a retry loses its priority": f"{QUEUE}.test_a_retry_keeps_its_priority",
-    "controller-runtime#3066: the depth is negative for an item that waited and was added":
-        "workqueue/test_upstream_cases.test_a_waiting_item_that_is_added_now_counts_once",
-    "kubernetes#68179: depth and time in the queue are wrong":
-        "workqueue/test_metrics.test_the_metric_values_match_client_go",
-    "controller-runtime#3330: what becomes due stands behind lower priorities":
-        "workqueue/test_upstream_cases.test_an_item_that_becomes_due_goes_before_ready_items_of_lower_priority",
-}  # fmt: skip
-
-
-@pytest.mark.parametrize("report", ELSEWHERE)
-def test_reports_covered_elsewhere_refer_to_existing_tests(report: str) -> None:
-    file, name = ELSEWHERE[report].split(".")
-    assert re.search(rf"^def {name}\(", (TESTS / f"{file}.py").read_text(), re.MULTILINE), ELSEWHERE[report]
-
 
 # -- the end
 

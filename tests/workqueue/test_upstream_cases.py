@@ -1,18 +1,15 @@
 """The upstream cases: what client-go's util/workqueue and controller-runtime's priority queue are tested for.
 
-The docstring of a test names the case that it stands for. `ELSEWHERE` says where the others are, which are rules of
-the other test files here. Where the two upstreams differ, docs/internals/workqueue.md says whom we follow, and the
-case is ours.
+The docstring of a test names the case that it stands for. Where the two upstreams differ,
+docs/internals/workqueue.md says which one we follow.
 """
 
 from __future__ import annotations
 
 import random
-import re
 import threading
 from collections import Counter
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -22,61 +19,7 @@ from workqueue import GetTimeout, ItemExponentialFailureRateLimiter, ShutDown, W
 from workqueue.metrics import PrometheusMetricsProvider
 from workqueue.testing import FakeClock
 
-ELSEWHERE = {
-    # client-go: queue_test.go
-    "TestReinsert": "test_core.test_an_item_added_in_process_is_handed_out_once_more_after_done",
-    "TestCollapse": "test_core.test_two_adds_before_a_get_collapse_to_one",
-    "TestQueueDrainageUsingShutDownWithDrain":
-        "test_queue.test_drain_returns_true_when_everything_ready_and_in_process_is_done",
-    "TestForceQueueShutdownUsingShutDown": "test_queue.test_a_later_shut_down_ends_a_drain",
-    "TestQueueDrainageUsingShutDownWithDrainWithDirtyItem": "test_queue.test_drain_waits_for_a_rerun",
-    "TestGarbageCollection": "test_queue.test_the_queue_keeps_no_item_it_has_handed_out",
-    # client-go: delaying_queue_test.go
-    "TestDeduping": "test_core.test_the_earliest_due_time_wins",
-    "TestCopyShifting": "test_core.test_delayed_items_come_in_the_order_of_their_due_times",
-    # client-go: default_rate_limiters_test.go
-    "TestItemExponentialFailureRateLimiter":
-        "test_rate_limiters.test_exponential_doubles_per_item_until_forgotten",
-    "TestItemExponentialFailureRateLimiterOverFlow": (
-        "test_rate_limiters.test_exponential_delay_doubles_up_to_its_maximum"
-    ),
-    "TestItemFastSlowRateLimiter":
-        "test_rate_limiters.test_fast_slow_uses_the_slow_delay_after_the_fast_attempts_per_item",
-    "TestMaxOfRateLimiter": "test_rate_limiters.test_max_of_asks_all_limiters_and_returns_the_longest_delay",
-    "TestWithMaxWaitRateLimiter": "test_rate_limiters.test_with_max_wait_cuts_the_delay",
-    # client-go: metrics_test.go, parallelizer_test.go
-    "TestMetrics": "test_metrics.test_the_metric_values_match_client_go",
-    "TestParallelizeUntil": "test_parallelize.test_each_piece_is_done_exactly_once",
-    # controller-runtime: priorityqueue_test.go
-    "returns an item": "test_queue.test_get_polls_with_a_timeout_of_zero",
-    "returns items in order": "test_core.test_items_of_one_priority_are_served_in_fifo_order",
-    "returns an item as soon as its unlocked": "test_core.test_a_rerun_becomes_ready_at_done",
-    "de-duplicates items": "test_core.test_two_adds_before_a_get_collapse_to_one",
-    "enqueues a locked item": "test_core.test_an_item_added_in_process_is_handed_out_once_more_after_done",
-    "retains the highest priority": "test_core.test_the_highest_priority_wins_for_ready_items",
-    "will not decrease the priority":
-        "test_core.test_adding_again_at_the_same_or_a_lower_priority_keeps_the_place",
-    "retains the lowest after duration": "test_core.test_add_after_of_a_ready_item_does_not_queue_it_twice",
-    "Get from priority queue might get stuck when the priority queue is shut down":
-        "test_queue.test_shut_down_hands_out_ready_items_and_then_raises",
-    "follows FIFO order in the new priority queue when item priority changes":
-        "test_core.test_a_rise_of_priority_puts_the_item_at_the_end_of_its_new_class",
-    "TestItemIsOnlyReturnedAfterAfterHasPassed":
-        "test_queue.test_get_returns_a_delayed_item_as_soon_as_it_is_due",
-    "TestItemIsReturnedAsSoonAsPossible": "test_queue.test_get_blocks_until_something_is_added",
-    "TestGetFromPriorityQueueIsUnblockedOnShutdown": "test_queue.test_shut_down_wakes_all_getters",
-    "TestPriorityQueueDoesNotDeadlockOnShutdownWhileHandingOutItems":
-        "test_bug_reports.test_busy_getters_and_producers_all_return_at_shutdown",
-}  # fmt: skip
-
 ENDINGS = ["shut_down", "shut_down_with_drain"]
-
-
-@pytest.mark.parametrize("case", ELSEWHERE)
-def test_cases_covered_elsewhere_refer_to_existing_tests(case: str) -> None:
-    file, name = ELSEWHERE[case].split(".")
-    text = (Path(__file__).parent / f"{file}.py").read_text()
-    assert re.search(rf"^def {name}\(", text, re.MULTILINE), ELSEWHERE[case]
 
 
 @pytest.fixture
