@@ -12,12 +12,12 @@ import pytest
 from informers.objects.views import Json
 from pysedna.localcluster.cluster import kubeconfig
 from pysedna.localcluster.http.server import ApiServer
-from tests.localcluster.api import LocalApi
+from tests.support.api import Api
 from tests.support.widgets import widget_definition
 
 
 @pytest.fixture
-def serve() -> Iterator[Callable[..., LocalApi]]:
+def serve() -> Iterator[Callable[..., Api]]:
     """serve(state=..., bookmark_interval=..., ...) starts a server of its own; all are stopped at the end."""
     with ExitStack() as stack:
 
@@ -28,7 +28,7 @@ def serve() -> Iterator[Callable[..., LocalApi]]:
             bookmark_interval: float = 10.0,
             stall: float = 30.0,
             port: int = 0,
-        ) -> LocalApi:
+        ) -> Api:
             server = ApiServer(
                 host="127.0.0.1",
                 port=port,
@@ -39,18 +39,18 @@ def serve() -> Iterator[Callable[..., LocalApi]]:
             )
             server.start()
             stack.callback(server.stop)
-            return stack.enter_context(closing(LocalApi(server)))
+            return stack.enter_context(closing(Api.of(server)))
 
         yield start
 
 
 @pytest.fixture
-def api(serve: Callable[..., LocalApi]) -> LocalApi:
+def api(serve: Callable[..., Api]) -> Api:
     return serve()
 
 
 @pytest.fixture
-def kubeconfig_file(api: LocalApi, tmp_path: Path) -> Path:
+def kubeconfig_file(api: Api, tmp_path: Path) -> Path:
     path = tmp_path / "kubeconfig"
     path.write_text(json.dumps(kubeconfig(api.address)))
     return path

@@ -24,7 +24,7 @@ from informers.objects.views import Json
 from pysedna.apiserver.registry.backend import Registry
 from pysedna.localcluster.errors import StateFileError
 from pysedna.localcluster.state_file import StateFile
-from tests.localcluster.api import LocalApi
+from tests.support.api import Api
 from tests.support.widgets import widget
 
 MAPS = "/api/v1/namespaces/default/configmaps"
@@ -40,7 +40,7 @@ threading.Event().wait()
 
 
 def test_a_restart_restores_all_objects_and_versions_continue(
-    serve: Callable[..., LocalApi], tmp_path: Path, widgets: Json
+    serve: Callable[..., Api], tmp_path: Path, widgets: Json
 ) -> None:
     state = tmp_path / "state"
     first = serve(state=state)
@@ -62,7 +62,7 @@ def test_a_restart_restores_all_objects_and_versions_continue(
 
 
 def test_a_restart_on_an_old_port_is_possible_at_once(
-    serve: Callable[..., LocalApi], tmp_path: Path, reserved_port: int
+    serve: Callable[..., Api], tmp_path: Path, reserved_port: int
 ) -> None:
     first = serve(state=tmp_path / "state", port=reserved_port)
     first.get("/version")
@@ -213,7 +213,7 @@ def test_a_second_server_on_the_file_is_refused(tmp_path: Path) -> None:
         StateFile(path)
 
 
-def test_a_write_that_cannot_be_persisted_is_not_acknowledged(serve: Callable[..., LocalApi], tmp_path: Path) -> None:
+def test_a_write_that_cannot_be_persisted_is_not_acknowledged(serve: Callable[..., Api], tmp_path: Path) -> None:
     api = serve(state=tmp_path / "state")
 
     def fail(event: object) -> None:

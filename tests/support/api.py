@@ -8,17 +8,28 @@ from urllib.parse import urlencode
 
 import urllib3
 
+from pysedna.localcluster.http.server import ApiServer
 from tests.support.http import Answer, Stream
 
 
 class Api:
     """Plain HTTP, so that tests see codes, headers and bytes. `credentials` are headers sent with each request."""
 
+    server: ApiServer
+    """The embedded server itself; set only by `of`."""
+
     def __init__(self, address: str, pool: urllib3.PoolManager, credentials: Mapping[str, str] | None = None) -> None:
         self.address = address
         self.pool = pool
         self.credentials = credentials or {}
         self._streams: list[Stream] = []
+
+    @classmethod
+    def of(cls, server: ApiServer) -> Api:
+        """Return the API of an embedded server."""
+        api = cls(server.address, urllib3.PoolManager(maxsize=32))
+        api.server = server
+        return api
 
     def __call__(
         self,

@@ -13,7 +13,7 @@ import pytest
 
 from pysedna.testing import Cluster, FakeClient
 from pysedna.testing.control_plane.install import create_or_replace
-from tests.conformance.writing.api import Api, Json
+from tests.conformance.writing.raw_client import Json, RawClient
 
 
 class FakeCluster:
@@ -43,8 +43,8 @@ def cluster(request: pytest.FixtureRequest) -> object:
 
 
 @pytest.fixture
-def api(cluster: Cluster) -> Api:
-    return Api(cluster.client)
+def api(cluster: Cluster) -> RawClient:
+    return RawClient(cluster.client)
 
 
 @pytest.fixture
@@ -60,7 +60,7 @@ def apps(namespace: str) -> str:
 
 
 @pytest.fixture
-def define(api: Api, cluster: Cluster, namespace: str) -> Iterator[Callable[..., str]]:
+def define(api: RawClient, cluster: Cluster, namespace: str) -> Iterator[Callable[..., str]]:
     """define(spec, ...) serves Widgets of a group of the case's own, and gives the path of those in its namespace.
 
     `spec` is the schema of that member, `root` more of the schema, `versions` more versions than v1; all other

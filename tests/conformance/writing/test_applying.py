@@ -9,7 +9,7 @@ import pytest
 
 from informers.objects.views import Json
 from tests.conformance.manifests import bound_pod, workload
-from tests.conformance.writing.api import Api
+from tests.conformance.writing.raw_client import RawClient
 
 Make = Callable[..., Json]
 
@@ -29,7 +29,7 @@ def config(name: str = "a", **data: str) -> Json:
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": data}
 
 
-def test_an_applier_owns_applied_fields_and_an_updater_owns_changed_fields(api: Api, maps: str) -> None:
+def test_an_applier_owns_applied_fields_and_an_updater_owns_changed_fields(api: RawClient, maps: str) -> None:
     made = api.apply(f"{maps}/a", config(x="1", y="1"))
     assert owners(made) == {"me": {"f:data": {"f:x": {}, "f:y": {}}}}
     patched = api.merge(f"{maps}/a", {"data": {"y": "2", "z": "2"}}, fieldManager="other")
@@ -38,7 +38,7 @@ def test_an_applier_owns_applied_fields_and_an_updater_owns_changed_fields(api: 
     assert owners(replaced) == {"me": {"f:data": {"f:x": {}}}}
 
 
-def test_fields_of_other_managers_are_a_conflict_unless_forced(api: Api, maps: str) -> None:
+def test_fields_of_other_managers_are_a_conflict_unless_forced(api: RawClient, maps: str) -> None:
     api.apply(f"{maps}/a", config(x="1", y="1"))
     refused = api.apply(f"{maps}/a", config(x="2", y="2"), "other")
     assert (refused["code"], refused["reason"]) == (409, "Conflict")
@@ -50,18 +50,18 @@ def test_fields_of_other_managers_are_a_conflict_unless_forced(api: Api, maps: s
     assert owners(forced) == {"me": {"f:data": {"f:y": {}}}, "other": {"f:data": {"f:x": {}}}}
 
 
-def test_a_field_that_no_manager_applies_any_more_is_removed(api: Api, maps: str) -> None:
+def test_a_field_that_no_manager_applies_any_more_is_removed(api: RawClient, maps: str) -> None:
     api.apply(f"{maps}/a", config(x="1", y="1"))
     api.apply(f"{maps}/a", config(x="1"), "other")
     assert api.apply(f"{maps}/a", config(z="1"))["data"] == {"x": "1", "z": "1"}
 
 
-def test_a_repeated_apply_writes_nothing(api: Api, maps: str) -> None:
+def test_a_repeated_apply_writes_nothing(api: RawClient, maps: str) -> None:
     first = api.apply(f"{maps}/a", config(x="1"))
     assert api.apply(f"{maps}/a", config(x="1")) == first
 
 
-def test_defaults_belong_to_the_writer_and_server_set_fields_have_no_owner(api: Api, core: str) -> None:
+def test_defaults_belong_to_the_writer_and_server_set_fields_have_no_owner(api: RawClient, core: str) -> None:
     made = api.create(f"{core}/pods", bound_pod(containers=[{"name": "c", "image": "i:1"}]), fieldManager="me")
     spec = owners(made)["me (update)"]["f:spec"]
     given = {"f:containers", "f:nodeName"}
@@ -78,7 +78,7 @@ def test_defaults_belong_to_the_writer_and_server_set_fields_have_no_owner(api: 
     assert container == {".": {}} | {f"f:{name}": {} for name in members}
 
 
-def test_a_list_with_keys_has_an_owner_for_each_item(api: Api, apps: str) -> None:
+def test_a_list_with_keys_has_an_owner_for_each_item(api: RawClient, apps: str) -> None:
     head = {"apiVersion": "apps/v1", "kind": "Deployment"}
     first = {**head, **workload()}
     api.apply(f"{apps}/deployments/d", first)
@@ -97,7 +97,7 @@ def test_a_list_with_keys_has_an_owner_for_each_item(api: Api, apps: str) -> Non
 
 
 def test_the_schema_decides_how_managers_share_a_custom_resource(
-    api: Api, define: Callable[..., str], widget: Make
+    api: RawClient, define: Callable[..., str], widget: Make
 ) -> None:
     rule = {"type": "object", "properties": {"name": TEXT, "port": {"type": "integer", "default": 80}, "to": TEXT}}
     rules = {
@@ -123,7 +123,7 @@ def test_the_schema_decides_how_managers_share_a_custom_resource(
     assert owners(both)["other"] == {"f:spec": fields}
 
 
-def test_the_status_has_its_own_owners(api: Api, core: str) -> None:
+def test_the_status_has_its_own_owners(api: RawClient, core: str) -> None:
     api.create(f"{core}/pods", bound_pod())
     condition = {"type": "Ready", "status": "True"}
     status = {"metadata": {"name": "p"}, "status": {"conditions": [condition]}}
@@ -132,7 +132,7 @@ def test_the_status_has_its_own_owners(api: Api, core: str) -> None:
     assert owners(applied)["kubeletstatus"] == {"f:status": {"f:conditions": {'k:{"type":"Ready"}': fields}}}
 
 
-def test_empty_managed_fields_reset_ownership_until_the_next_apply(api: Api, maps: str) -> None:
+def test_empty_managed_fields_reset_ownership_until_the_next_apply(api: RawClient, maps: str) -> None:
     api.apply(f"{maps}/a", config(x="1"))
     patched = api.merge(f"{maps}/a", {"metadata": {"managedFields": []}})
     assert owners(patched) == {}
@@ -144,7 +144,7 @@ def test_empty_managed_fields_reset_ownership_until_the_next_apply(api: Api, map
     }
 
 
-def test_a_writer_may_change_the_managers(api: Api, maps: str) -> None:
+def test_a_writer_may_change_the_managers(api: RawClient, maps: str) -> None:
     api.apply(f"{maps}/a", config(x="1"))
     api.apply(f"{maps}/a", config(y="1"), "other")
     patch = [{"op": "replace", "path": "/metadata/managedFields/0/manager", "value": "third"}]
@@ -153,7 +153,7 @@ def test_a_writer_may_change_the_managers(api: Api, maps: str) -> None:
     assert owners(api.apply(f"{maps}/a", config(x="2"), "third")).keys() == {"third", "other"}
 
 
-def test_a_scale_takes_the_replicas_from_their_owner(api: Api, apps: str) -> None:
+def test_a_scale_takes_the_replicas_from_their_owner(api: RawClient, apps: str) -> None:
     api.apply(f"{apps}/deployments/d", {"apiVersion": "apps/v1", "kind": "Deployment", **workload(replicas=1)})
     api.merge(f"{apps}/deployments/d/scale", {"spec": {"replicas": 2}}, fieldManager="scaler")
     scaled = owners(api.get(f"{apps}/deployments/d"))
@@ -175,7 +175,7 @@ def test_a_scale_takes_the_replicas_from_their_owner(api: Api, apps: str) -> Non
     ],
 )
 def test_an_invalid_apply_request_is_refused(
-    api: Api, maps: str, query: dict[str, str], change: Json, code: int, message: str
+    api: RawClient, maps: str, query: dict[str, str], change: Json, code: int, message: str
 ) -> None:
     api.apply(f"{maps}/a", config(x="1"))
     refused = api(
@@ -189,7 +189,7 @@ def test_an_invalid_apply_request_is_refused(
     assert message in refused["message"]
 
 
-def test_only_an_apply_can_be_forced(api: Api, maps: str) -> None:
+def test_only_an_apply_can_be_forced(api: RawClient, maps: str) -> None:
     api.create(maps, config(x="1"))
     refused = api.merge(f"{maps}/a", {"data": {"x": "2"}}, force="true")
     assert refused["code"] == 422
@@ -198,7 +198,7 @@ def test_only_an_apply_can_be_forced(api: Api, maps: str) -> None:
 
 @pytest.mark.parametrize("custom", [False, True])
 def test_an_apply_with_resource_version_1_only_creates_and_with_a_uid_only_updates(
-    api: Api, maps: str, define: Callable[..., str], widget: Make, custom: bool
+    api: RawClient, maps: str, define: Callable[..., str], widget: Make, custom: bool
 ) -> None:
     path, body = (define(), widget()) if custom else (maps, config())
 

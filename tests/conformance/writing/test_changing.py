@@ -8,18 +8,18 @@ import pytest
 
 from informers.objects.views import Json
 from tests.conformance.manifests import bound_pod, workload
-from tests.conformance.writing.api import Api
+from tests.conformance.writing.raw_client import RawClient
 
 Make = Callable[..., Json]
 
 
 @pytest.fixture
-def made(api: Api, maps: str) -> Json:
+def made(api: RawClient, maps: str) -> Json:
     found: Json = api.create(maps, {"metadata": {"name": "a", "labels": {"l": "1"}}, "data": {"b": "1"}})
     return found
 
 
-def test_the_name_in_the_body_is_that_in_the_url(api: Api, maps: str, made: Json) -> None:
+def test_the_name_in_the_body_is_that_in_the_url(api: RawClient, maps: str, made: Json) -> None:
     other = api.replace(f"{maps}/a", {**made, "metadata": {**made["metadata"], "name": "other"}})
     assert (other["code"], other["reason"]) == (400, "BadRequest")
     assert other["message"] == "the name of the object (other) does not match the name on the URL (a)"
@@ -30,14 +30,14 @@ def test_the_name_in_the_body_is_that_in_the_url(api: Api, maps: str, made: Json
     assert (elsewhere["code"], elsewhere["reason"]) == (400, "BadRequest")
 
 
-def test_a_missing_object_cannot_be_replaced(api: Api, maps: str) -> None:
+def test_a_missing_object_cannot_be_replaced(api: RawClient, maps: str) -> None:
     said = api.replace(f"{maps}/gone", {"metadata": {"name": "gone"}})
     assert (said["code"], said["reason"]) == (404, "NotFound")
     assert said["message"] == 'configmaps "gone" not found'
     assert said["details"] == {"name": "gone", "kind": "configmaps"}
 
 
-def test_replacing_an_old_version_is_a_conflict(api: Api, maps: str, made: Json) -> None:
+def test_replacing_an_old_version_is_a_conflict(api: RawClient, maps: str, made: Json) -> None:
     newer = api.replace(f"{maps}/a", {**made, "data": {"b": "2"}})
     assert int(newer["metadata"]["resourceVersion"]) > int(made["metadata"]["resourceVersion"])
     said = api.replace(f"{maps}/a", {**made, "data": {"b": "3"}})
@@ -50,7 +50,7 @@ def test_replacing_an_old_version_is_a_conflict(api: Api, maps: str, made: Json)
     assert api.get(f"{maps}/a") == newer
 
 
-def test_without_a_version_a_built_in_object_is_overwritten(api: Api, maps: str, made: Json) -> None:
+def test_without_a_version_a_built_in_object_is_overwritten(api: RawClient, maps: str, made: Json) -> None:
     written = api.replace(f"{maps}/a", {"metadata": {"name": "a"}, "data": {"b": "4"}})
     assert written["data"] == {"b": "4"}
     assert written["metadata"]["uid"] == made["metadata"]["uid"]
@@ -58,7 +58,7 @@ def test_without_a_version_a_built_in_object_is_overwritten(api: Api, maps: str,
     assert "labels" not in written["metadata"]
 
 
-def test_without_a_version_a_custom_object_is_not_overwritten(api: Api, define: Callable, widget: Make) -> None:
+def test_without_a_version_a_custom_object_is_not_overwritten(api: RawClient, define: Callable, widget: Make) -> None:
     widgets = define()
     api.create(widgets, widget("w"))
     said = api.replace(f"{widgets}/w", widget("w"))
@@ -70,7 +70,7 @@ def test_without_a_version_a_custom_object_is_not_overwritten(api: Api, define: 
 
 @pytest.mark.parametrize("field", ["deletionTimestamp", "deletionGracePeriodSeconds"])
 def test_only_a_delete_marks_an_object_as_deleted(
-    api: Api, maps: str, made: Json, field: str, server_version: tuple[int, int]
+    api: RawClient, maps: str, made: Json, field: str, server_version: tuple[int, int]
 ) -> None:
     value = 5 if field.endswith("Seconds") else "2001-01-01T00:00:00Z"
     said = api.replace(f"{maps}/a", {**made, "metadata": {**made["metadata"], field: value}})
@@ -81,7 +81,7 @@ def test_only_a_delete_marks_an_object_as_deleted(
     assert said["details"]["causes"][0]["message"].endswith("field is immutable")
 
 
-def test_another_uid_is_a_conflict(api: Api, maps: str, made: Json) -> None:
+def test_another_uid_is_a_conflict(api: RawClient, maps: str, made: Json) -> None:
     said = api.replace(f"{maps}/a", {**made, "metadata": {**made["metadata"], "uid": "other"}})
     assert (said["code"], said["reason"]) == (409, "Conflict")
     assert said["message"].startswith('Operation cannot be fulfilled on configmaps "a": ')
@@ -89,7 +89,7 @@ def test_another_uid_is_a_conflict(api: Api, maps: str, made: Json) -> None:
     assert said["message"].endswith(f"Precondition failed: UID in precondition: other, UID in object meta: {uid}")
 
 
-def test_an_update_cannot_change_the_identity_of_an_object(api: Api, maps: str, made: Json) -> None:
+def test_an_update_cannot_change_the_identity_of_an_object(api: RawClient, maps: str, made: Json) -> None:
     version = made["metadata"]["resourceVersion"]
     sent = {"name": "a", "resourceVersion": version, "creationTimestamp": "2001-01-01T00:00:00Z", "generation": 5}
     for metadata in (sent, {"name": "a"}):
@@ -99,14 +99,14 @@ def test_an_update_cannot_change_the_identity_of_an_object(api: Api, maps: str, 
         assert "generation" not in written
 
 
-def test_a_no_op_write_keeps_the_resource_version(api: Api, maps: str, made: Json) -> None:
+def test_a_no_op_write_keeps_the_resource_version(api: RawClient, maps: str, made: Json) -> None:
     assert api.replace(f"{maps}/a", made) == made
     assert api.merge(f"{maps}/a", {"data": {"b": "1"}}) == made
     assert api.json_patch(f"{maps}/a", [{"op": "add", "path": "/data/b", "value": "1"}]) == made
     assert api.strategic(f"{maps}/a", {"metadata": {"labels": {"l": "1"}}}) == made
 
 
-def test_the_main_endpoint_leaves_the_status_alone(api: Api, apps: str) -> None:
+def test_the_main_endpoint_leaves_the_status_alone(api: RawClient, apps: str) -> None:
     path = f"{apps}/deployments/d"
     api.create(f"{apps}/deployments", workload(replicas=0, paused=True))
     api.merge(path, {"metadata": {"labels": {"a": "b"}}, "status": {"collisionCount": 5}})
@@ -115,7 +115,7 @@ def test_the_main_endpoint_leaves_the_status_alone(api: Api, apps: str) -> None:
     assert "collisionCount" not in current["status"]
 
 
-def test_the_status_subresource_leaves_the_rest_alone(api: Api, core: str) -> None:
+def test_the_status_subresource_leaves_the_rest_alone(api: RawClient, core: str) -> None:
     made = api.create(f"{core}/pods", bound_pod())
     changed = {
         **made,
@@ -132,7 +132,7 @@ def test_the_status_subresource_leaves_the_rest_alone(api: Api, core: str) -> No
     assert (old["code"], old["reason"]) == (409, "Conflict")
 
 
-def test_a_custom_status_is_written_at_its_own_endpoint(api: Api, define: Callable, widget: Make) -> None:
+def test_a_custom_status_is_written_at_its_own_endpoint(api: RawClient, define: Callable, widget: Make) -> None:
     status = {"type": "object", "properties": {"ready": {"type": "boolean"}}}
     spec = {"type": "object", "properties": {"size": {"type": "integer"}}}
     root = {"properties": {"spec": spec, "status": status}}
@@ -148,7 +148,7 @@ def test_a_custom_status_is_written_at_its_own_endpoint(api: Api, define: Callab
     assert api.merge(f"{widgets}/w/status", {"status": {"ready": "yes"}})["code"] == 422
 
 
-def test_without_a_status_subresource_the_status_is_data(api: Api, define: Callable, widget: Make) -> None:
+def test_without_a_status_subresource_the_status_is_data(api: RawClient, define: Callable, widget: Make) -> None:
     open_ = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
     widgets = define(root={"properties": {"status": open_}})
     made = api.create(widgets, {**widget("w"), "status": {"ready": True}})
@@ -158,7 +158,7 @@ def test_without_a_status_subresource_the_status_is_data(api: Api, define: Calla
 
 
 def test_the_status_subresource_of_a_built_in_kind_takes_annotations_and_that_of_a_custom_kind_does_not(
-    api: Api, core: str, define: Callable, widget: Make
+    api: RawClient, core: str, define: Callable, widget: Make
 ) -> None:
     note = {"metadata": {"annotations": {"a": "b"}}}
     api.create(f"{core}/pods", bound_pod())
@@ -168,7 +168,7 @@ def test_the_status_subresource_of_a_built_in_kind_takes_annotations_and_that_of
     assert "annotations" not in api.merge(f"{widgets}/w/status", note)["metadata"]
 
 
-def test_the_generation_moves_with_the_spec_only(api: Api, apps: str) -> None:
+def test_the_generation_moves_with_the_spec_only(api: RawClient, apps: str) -> None:
     path = f"{apps}/deployments/d"
     made = api.create(f"{apps}/deployments", workload(replicas=0, paused=True))
     assert made["metadata"]["generation"] == 1
@@ -185,7 +185,7 @@ def test_the_generation_moves_with_the_spec_only(api: Api, apps: str) -> None:
 
 
 def test_a_changed_annotation_moves_the_generation_of_a_deployment_but_not_of_a_replica_set(
-    api: Api, apps: str
+    api: RawClient, apps: str
 ) -> None:
     api.create(f"{apps}/deployments", workload(replicas=0, paused=True))
     api.create(f"{apps}/replicasets", workload("r", replicas=0))
@@ -194,7 +194,7 @@ def test_a_changed_annotation_moves_the_generation_of_a_deployment_but_not_of_a_
     assert api.merge(f"{apps}/replicasets/r", note)["metadata"]["generation"] == 1
 
 
-def test_scale_shows_and_sets_the_replicas(api: Api, apps: str, namespace: str) -> None:
+def test_scale_shows_and_sets_the_replicas(api: RawClient, apps: str, namespace: str) -> None:
     path = f"{apps}/replicasets/r"
     made = api.create(f"{apps}/replicasets", workload("r", replicas=0))
     scale = api.get(f"{path}/scale")
@@ -222,7 +222,7 @@ def test_scale_shows_and_sets_the_replicas(api: Api, apps: str, namespace: str) 
     assert api.replace(f"{path}/scale", none)["code"] == 400
 
 
-def test_a_custom_scale_follows_the_paths_of_its_definition(api: Api, define: Callable, widget: Make) -> None:
+def test_a_custom_scale_follows_the_paths_of_its_definition(api: RawClient, define: Callable, widget: Make) -> None:
     spec = {"type": "object", "properties": {"size": {"type": "integer", "minimum": 0}}}
     status = {"type": "object", "properties": {"size": {"type": "integer"}, "chosen": {"type": "string"}}}
     paths = {
@@ -241,7 +241,7 @@ def test_a_custom_scale_follows_the_paths_of_its_definition(api: Api, define: Ca
     assert (current["spec"], current["metadata"]["generation"]) == ({"size": 7}, 2)
 
 
-def test_the_status_subresource_does_not_change_the_labels_of_a_deployment(api: Api, apps: str) -> None:
+def test_the_status_subresource_does_not_change_the_labels_of_a_deployment(api: RawClient, apps: str) -> None:
     path = f"{apps}/deployments"
     api.create(path, workload())
     patch = {"metadata": {"labels": {"a": "1"}, "annotations": {"b": "1"}}, "status": {"observedGeneration": 1}}

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from informers.objects.views import Json
-from tests.conformance.writing.api import Api
+from tests.conformance.writing.raw_client import RawClient
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.needs_cluster
@@ -30,7 +30,7 @@ def _reference(owner: Json, **more: Any) -> Json:
 
 
 @pytest.fixture
-def add(api: Api, maps: str) -> Family:
+def add(api: RawClient, maps: str) -> Family:
     """add(name, owner, ..., finalizers=[...]) makes a ConfigMap; owners are objects or references."""
 
     def make(name: str, *owners: Json, **metadata: Any) -> Json:
@@ -43,12 +43,12 @@ def add(api: Api, maps: str) -> Family:
 
 
 @pytest.fixture
-def gone(api: Api, maps: str) -> Callable[[str], bool]:
+def gone(api: RawClient, maps: str) -> Callable[[str], bool]:
     return lambda name: api.get(f"{maps}/{name}").get("code") == 404
 
 
 @pytest.fixture
-def release(api: Api, maps: str) -> Callable[[str], None]:
+def release(api: RawClient, maps: str) -> Callable[[str], None]:
     """Takes the finalizers of these cases off an object, and leaves those of the garbage collector."""
 
     def take(name: str) -> None:
@@ -61,7 +61,7 @@ def release(api: Api, maps: str) -> Callable[[str], None]:
 
 
 def test_dependents_are_collected_transitively_after_their_owner(
-    api: Api, maps: str, add: Family, gone: Callable[[str], bool]
+    api: RawClient, maps: str, add: Family, gone: Callable[[str], bool]
 ) -> None:
     owner = add("owner")
     child = add("child", owner)
@@ -86,7 +86,7 @@ def test_an_owner_is_known_by_its_uid_and_not_by_its_name(add: Family, gone: Cal
 
 
 def test_a_child_with_two_owners_survives_the_deletion_of_one_and_loses_that_reference(
-    api: Api, maps: str, add: Family, gone: Callable[[str], bool]
+    api: RawClient, maps: str, add: Family, gone: Callable[[str], bool]
 ) -> None:
     first, second = add("first"), add("second")
     add("child", first, second)
@@ -97,7 +97,7 @@ def test_a_child_with_two_owners_survives_the_deletion_of_one_and_loses_that_ref
 
 
 def test_orphaned_children_stay_and_lose_their_reference(
-    api: Api, maps: str, add: Family, gone: Callable[[str], bool]
+    api: RawClient, maps: str, add: Family, gone: Callable[[str], bool]
 ) -> None:
     owner = add("owner")
     add("child", owner)
@@ -108,7 +108,7 @@ def test_orphaned_children_stay_and_lose_their_reference(
 
 
 def test_in_the_foreground_an_owner_waits_for_those_that_block_it(
-    api: Api, maps: str, add: Family, gone: Callable, release: Callable
+    api: RawClient, maps: str, add: Family, gone: Callable, release: Callable
 ) -> None:
     owner = add("owner")
     add("blocking", _reference(owner, blockOwnerDeletion=True), finalizers=[FINALIZER])
@@ -125,7 +125,7 @@ def test_in_the_foreground_an_owner_waits_for_those_that_block_it(
 
 
 def test_background_deletion_does_not_wait_for_dependents(
-    api: Api, maps: str, add: Family, gone: Callable, release: Callable
+    api: RawClient, maps: str, add: Family, gone: Callable, release: Callable
 ) -> None:
     owner = add("owner")
     add("blocking", _reference(owner, blockOwnerDeletion=True), finalizers=[FINALIZER])
@@ -136,7 +136,7 @@ def test_background_deletion_does_not_wait_for_dependents(
 
 
 def test_dependents_of_another_kind_or_namespace_are_resolved_correctly(
-    api: Api, core: str, maps: str, add: Family, gone: Callable[[str], bool]
+    api: RawClient, core: str, maps: str, add: Family, gone: Callable[[str], bool]
 ) -> None:
     owner = add("owner")
     api.create(f"{core}/secrets", {"metadata": {"name": "child", "ownerReferences": [_reference(owner)]}})

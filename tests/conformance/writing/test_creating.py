@@ -8,10 +8,10 @@ import pytest
 
 from informers.objects.views import Json
 from tests.conformance.manifests import bound_pod, workload
-from tests.conformance.writing.api import Api
+from tests.conformance.writing.raw_client import RawClient
 
 
-def test_a_generated_name_is_its_prefix_and_five_characters(api: Api, core: str) -> None:
+def test_a_generated_name_is_its_prefix_and_five_characters(api: RawClient, core: str) -> None:
     made = api.create(f"{core}/configmaps", {"metadata": {"generateName": "a-"}})
     assert re.fullmatch("a-[bcdfghjklmnpqrstvwxz2456789]{5}", made["metadata"]["name"])
     assert made["metadata"]["generateName"] == "a-"
@@ -22,7 +22,7 @@ def test_a_generated_name_is_its_prefix_and_five_characters(api: Api, core: str)
     assert named["metadata"]["name"] == "given"
 
 
-def test_an_object_without_any_name_is_refused(api: Api, core: str) -> None:
+def test_an_object_without_any_name_is_refused(api: RawClient, core: str) -> None:
     said = api.create(f"{core}/configmaps", {"metadata": {"labels": {"a": "b"}}})
     assert (said["code"], said["reason"]) == (422, "Invalid")
     assert said["message"] == (
@@ -36,13 +36,13 @@ def test_an_object_without_any_name_is_refused(api: Api, core: str) -> None:
     assert said["details"] == {"kind": "ConfigMap", "causes": [cause]}
 
 
-def test_a_body_of_another_namespace_is_refused(api: Api, core: str) -> None:
+def test_a_body_of_another_namespace_is_refused(api: RawClient, core: str) -> None:
     said = api.create(f"{core}/configmaps", {"metadata": {"name": "a", "namespace": "default"}})
     assert (said["code"], said["reason"]) == (400, "BadRequest")
     assert said["message"] == ("the namespace of the provided object does not match the namespace sent on the request")
 
 
-def test_a_body_of_another_kind_or_version_is_refused(api: Api, core: str) -> None:
+def test_a_body_of_another_kind_or_version_is_refused(api: RawClient, core: str) -> None:
     for wrong in ({"kind": "Secret", "apiVersion": "v1"}, {"kind": "ConfigMap", "apiVersion": "v2"}):
         said = api.create(f"{core}/configmaps", {"metadata": {"name": "a"}, **wrong})
         assert (said["code"], said["reason"]) == (400, "BadRequest")
@@ -50,12 +50,12 @@ def test_a_body_of_another_kind_or_version_is_refused(api: Api, core: str) -> No
         assert said["message"].startswith(f'{wrong["kind"]} in version "{version}" cannot be handled as a ConfigMap: ')
 
 
-def test_a_body_that_does_not_name_its_kind_is_of_the_kind_of_the_path(api: Api, core: str) -> None:
+def test_a_body_that_does_not_name_its_kind_is_of_the_kind_of_the_path(api: RawClient, core: str) -> None:
     made = api.create(f"{core}/configmaps", {"metadata": {"name": "a"}, "data": {"b": "c"}})
     assert (made["apiVersion"], made["kind"], made["data"]) == ("v1", "ConfigMap", {"b": "c"})
 
 
-def test_a_name_that_is_taken_is_refused(api: Api, core: str) -> None:
+def test_a_name_that_is_taken_is_refused(api: RawClient, core: str) -> None:
     api.create(f"{core}/configmaps", {"metadata": {"name": "a"}})
     said = api.create(f"{core}/configmaps", {"metadata": {"name": "a"}})
     assert (said["code"], said["reason"]) == (409, "AlreadyExists")
@@ -64,7 +64,7 @@ def test_a_name_that_is_taken_is_refused(api: Api, core: str) -> None:
 
 
 @pytest.mark.needs_cluster
-def test_create_in_a_missing_namespace_reports_the_namespace_as_not_found(api: Api) -> None:
+def test_create_in_a_missing_namespace_reports_the_namespace_as_not_found(api: RawClient) -> None:
     said = api.create("/api/v1/namespaces/no-such-place/configmaps", {"metadata": {"name": "a"}})
     assert (said["code"], said["reason"]) == (404, "NotFound")
     assert said["message"] == 'namespaces "no-such-place" not found'
@@ -92,7 +92,7 @@ def _owner(uid: str) -> Json:
     ],
 )
 def test_metadata_of_the_wrong_form_is_named_in_a_cause(
-    api: Api, core: str, metadata: Json, field: str, server_version: tuple[int, int]
+    api: RawClient, core: str, metadata: Json, field: str, server_version: tuple[int, int]
 ) -> None:
     said = api.create(f"{core}/configmaps", {"metadata": metadata})
     assert (said["code"], said["reason"]) == (422, "Invalid")
@@ -103,7 +103,7 @@ def test_metadata_of_the_wrong_form_is_named_in_a_cause(
         assert f"{cause['field']}: {cause['message']}" in said["message"]
 
 
-def test_the_server_alone_sets_uid_version_generation_and_times(api: Api, apps: str) -> None:
+def test_the_server_alone_sets_uid_version_generation_and_times(api: RawClient, apps: str) -> None:
     body = workload(replicas=0)
     body["metadata"] |= {
         "uid": "mine",
@@ -120,7 +120,7 @@ def test_the_server_alone_sets_uid_version_generation_and_times(api: Api, apps: 
     assert metadata.keys().isdisjoint({"deletionTimestamp", "deletionGracePeriodSeconds", "selfLink"})
 
 
-def test_data_of_the_wrong_type_cannot_be_read(api: Api, core: str, apps: str) -> None:
+def test_data_of_the_wrong_type_cannot_be_read(api: RawClient, core: str, apps: str) -> None:
     for path, body in {
         f"{core}/configmaps": {"metadata": {"name": "a"}, "data": {"b": 5}},
         f"{core}/secrets": {"metadata": {"name": "a"}, "data": []},
@@ -132,19 +132,19 @@ def test_data_of_the_wrong_type_cannot_be_read(api: Api, core: str, apps: str) -
         assert " cannot be handled as a " in said["message"]
 
 
-def test_metadata_that_is_empty_is_left_out(api: Api, core: str) -> None:
+def test_metadata_that_is_empty_is_left_out(api: RawClient, core: str) -> None:
     empty: Json = {"labels": {}, "annotations": {}, "finalizers": [], "ownerReferences": [], "generateName": ""}
     made = api.create(f"{core}/configmaps", {"metadata": {"name": "a", **empty}})
     assert made["metadata"].keys().isdisjoint(empty)
 
 
-def test_an_object_to_be_created_has_no_version_yet(api: Api, core: str) -> None:
+def test_an_object_to_be_created_has_no_version_yet(api: RawClient, core: str) -> None:
     said = api.create(f"{core}/configmaps", {"metadata": {"name": "a", "resourceVersion": "5"}})
     assert said["code"] == 500
     assert said["message"] == "resourceVersion should not be set on objects to be created"
 
 
-def test_create_drops_the_status_if_it_is_a_subresource(api: Api, core: str, apps: str) -> None:
+def test_create_drops_the_status_if_it_is_a_subresource(api: RawClient, core: str, apps: str) -> None:
     made = api.create(f"{core}/pods", {**bound_pod(), "status": {"phase": "Failed", "podIP": "10.0.0.1"}})
     assert made["status"]["phase"] == "Pending"
     assert "podIP" not in made["status"]
@@ -152,7 +152,7 @@ def test_create_drops_the_status_if_it_is_a_subresource(api: Api, core: str, app
     assert made["status"] == {}
 
 
-def test_dry_run_answers_as_if_it_were_done_and_does_nothing(api: Api, core: str) -> None:
+def test_dry_run_answers_as_if_it_were_done_and_does_nothing(api: RawClient, core: str) -> None:
     maps = f"{core}/configmaps"
     made = api.create(maps, {"metadata": {"name": "a"}, "data": {"b": "1"}}, dryRun="All")
     assert made["metadata"]["uid"]
@@ -171,7 +171,7 @@ def test_dry_run_answers_as_if_it_were_done_and_does_nothing(api: Api, core: str
     assert api.get(f"{maps}/a") == made
 
 
-def test_a_dry_run_value_other_than_all_is_refused(api: Api, core: str) -> None:
+def test_a_dry_run_value_other_than_all_is_refused(api: RawClient, core: str) -> None:
     said = api.create(f"{core}/configmaps", {"metadata": {"name": "a"}}, dryRun="Some")
     assert (said["code"], said["reason"]) == (422, "Invalid")
     cause = {

@@ -9,7 +9,7 @@ import pytest
 
 from informers.objects.views import Json
 from tests.conformance.manifests import bound_pod, workload
-from tests.conformance.writing.api import Api
+from tests.conformance.writing.raw_client import RawClient
 from tests.support.waiting import eventually
 
 FINALIZER = "example.com/hold"
@@ -24,7 +24,7 @@ def _seconds_left(metadata: Json) -> float:
     return (last - first).total_seconds()
 
 
-def test_a_delete_answers_with_a_status_or_for_some_kinds_with_the_object(api: Api, core: str, maps: str) -> None:
+def test_a_delete_answers_with_a_status_or_for_some_kinds_with_the_object(api: RawClient, core: str, maps: str) -> None:
     made = api.create(maps, {"metadata": {"name": "a"}})
     answer = api.delete(f"{maps}/a")
     assert answer == {
@@ -40,13 +40,13 @@ def test_a_delete_answers_with_a_status_or_for_some_kinds_with_the_object(api: A
     assert api.delete(f"{core}/pods/p", gracePeriodSeconds="0")["kind"] == "Pod"
 
 
-def test_a_missing_object_cannot_be_deleted(api: Api, maps: str) -> None:
+def test_a_missing_object_cannot_be_deleted(api: RawClient, maps: str) -> None:
     said = api.delete(f"{maps}/a")
     assert (said["code"], said["reason"]) == (404, "NotFound")
     assert said["details"] == {"name": "a", "kind": "configmaps"}
 
 
-def test_the_deprecated_orphan_option_is_honored_or_refused(api: Api, maps: str) -> None:
+def test_the_deprecated_orphan_option_is_honored_or_refused(api: RawClient, maps: str) -> None:
     api.create(maps, _held())
     said = api.delete(f"{maps}/a", {"orphanDependents": True})
     assert said.get("code") == 400 or "orphan" in said["metadata"]["finalizers"]
@@ -54,7 +54,7 @@ def test_the_deprecated_orphan_option_is_honored_or_refused(api: Api, maps: str)
 
 
 @pytest.mark.parametrize("field", ["uid", "resourceVersion"])
-def test_a_delete_whose_precondition_does_not_hold_is_a_conflict(api: Api, maps: str, field: str) -> None:
+def test_a_delete_whose_precondition_does_not_hold_is_a_conflict(api: RawClient, maps: str, field: str) -> None:
     made = api.create(maps, {"metadata": {"name": "a"}})
     said = api.delete(f"{maps}/a", {"preconditions": {field: "1"}})
     assert (said["code"], said["reason"]) == (409, "Conflict")
@@ -65,7 +65,7 @@ def test_a_delete_whose_precondition_does_not_hold_is_a_conflict(api: Api, maps:
     assert api.get(f"{maps}/a")["code"] == 404
 
 
-def test_a_finalizer_holds_a_deleted_object_until_it_is_taken_away(api: Api, maps: str) -> None:
+def test_a_finalizer_holds_a_deleted_object_until_it_is_taken_away(api: RawClient, maps: str) -> None:
     api.create(maps, _held())
     marked = api.delete(f"{maps}/a")
     assert marked["kind"] == "ConfigMap"
@@ -83,7 +83,7 @@ def test_a_finalizer_holds_a_deleted_object_until_it_is_taken_away(api: Api, map
 
 
 def test_an_object_that_is_being_deleted_takes_no_new_finalizers(
-    api: Api, maps: str, server_version: tuple[int, int]
+    api: RawClient, maps: str, server_version: tuple[int, int]
 ) -> None:
     api.create(maps, _held())
     api.delete(f"{maps}/a")
@@ -100,7 +100,7 @@ def test_an_object_that_is_being_deleted_takes_no_new_finalizers(
     api.merge(f"{maps}/a", {"metadata": {"finalizers": None}})
 
 
-def test_a_deletion_timestamp_cannot_be_removed(api: Api, maps: str) -> None:
+def test_a_deletion_timestamp_cannot_be_removed(api: RawClient, maps: str) -> None:
     api.create(maps, _held())
     marked = api.delete(f"{maps}/a")
     metadata = {"deletionTimestamp": None, "deletionGracePeriodSeconds": None, "labels": {"a": "b"}}
@@ -111,7 +111,7 @@ def test_a_deletion_timestamp_cannot_be_removed(api: Api, maps: str) -> None:
     api.merge(f"{maps}/a", {"metadata": {"finalizers": None}})
 
 
-def test_marking_an_object_moves_its_generation(api: Api, apps: str) -> None:
+def test_marking_an_object_moves_its_generation(api: RawClient, apps: str) -> None:
     body = workload(replicas=0)
     body["metadata"]["finalizers"] = [FINALIZER]
     api.create(f"{apps}/replicasets", body)
@@ -119,7 +119,7 @@ def test_marking_an_object_moves_its_generation(api: Api, apps: str) -> None:
     assert api.merge(f"{apps}/replicasets/d", {"metadata": {"finalizers": None}})["metadata"]["generation"] == 2
 
 
-def test_a_scheduled_pod_gets_a_grace_period_that_can_only_be_shortened(api: Api, core: str) -> None:
+def test_a_scheduled_pod_gets_a_grace_period_that_can_only_be_shortened(api: RawClient, core: str) -> None:
     path = f"{core}/pods/p"
     api.create(f"{core}/pods", bound_pod(terminationGracePeriodSeconds=300))
     marked = api.delete(path)
@@ -135,7 +135,7 @@ def test_a_scheduled_pod_gets_a_grace_period_that_can_only_be_shortened(api: Api
     assert api.get(path)["code"] == 404
 
 
-def test_unscheduled_and_finished_pods_are_deleted_at_once(api: Api, core: str) -> None:
+def test_unscheduled_and_finished_pods_are_deleted_at_once(api: RawClient, core: str) -> None:
     free = bound_pod("free")
     # Nothing binds it meanwhile: the clusters of these cases have no nodes.
     del free["spec"]["nodeName"]
@@ -148,7 +148,7 @@ def test_unscheduled_and_finished_pods_are_deleted_at_once(api: Api, core: str) 
     assert api.get(f"{core}/pods/ended")["code"] == 404
 
 
-def test_the_propagation_becomes_a_finalizer(api: Api, maps: str) -> None:
+def test_the_propagation_becomes_a_finalizer(api: RawClient, maps: str) -> None:
     for policy, finalizers in {
         "Background": [FINALIZER],
         "Foreground": [FINALIZER, "foregroundDeletion"],
@@ -165,7 +165,7 @@ def test_the_propagation_becomes_a_finalizer(api: Api, maps: str) -> None:
     api.merge(f"{maps}/query", {"metadata": {"finalizers": None}})
 
 
-def test_an_unknown_propagation_is_refused(api: Api, maps: str) -> None:
+def test_an_unknown_propagation_is_refused(api: RawClient, maps: str) -> None:
     api.create(maps, {"metadata": {"name": "a"}})
     said = api.delete(f"{maps}/a", {"propagationPolicy": "Sideways"})
     assert (said["code"], said["reason"]) == (422, "Invalid")
@@ -174,7 +174,7 @@ def test_an_unknown_propagation_is_refused(api: Api, maps: str) -> None:
     assert api.get(f"{maps}/a")["kind"] == "ConfigMap"
 
 
-def test_delete_collection_honors_selectors(api: Api, core: str, maps: str) -> None:
+def test_delete_collection_honors_selectors(api: RawClient, core: str, maps: str) -> None:
     for name, labels in {"a": {"x": "1"}, "b": {"x": "2"}, "c": {}}.items():
         api.create(maps, {"metadata": {"name": name, "labels": labels}})
     api.create(maps, _held("held", labels={"x": "1"}))
@@ -196,7 +196,7 @@ def test_delete_collection_honors_selectors(api: Api, core: str, maps: str) -> N
 
 @pytest.mark.slow
 @pytest.mark.needs_cluster
-def test_a_namespace_is_deleted_after_its_content(api: Api, core: str, maps: str) -> None:
+def test_a_namespace_is_deleted_after_its_content(api: RawClient, core: str, maps: str) -> None:
     api.create(maps, {"metadata": {"name": "a"}})
     api.create(maps, _held("held"))
     api.create(f"{core}/secrets", {"metadata": {"name": "s"}})
@@ -229,7 +229,7 @@ def test_a_namespace_is_deleted_after_its_content(api: Api, core: str, maps: str
 
 @pytest.mark.slow
 @pytest.mark.needs_cluster
-def test_the_pods_of_a_namespace_are_deleted_before_its_other_objects(api: Api, core: str, maps: str) -> None:
+def test_the_pods_of_a_namespace_are_deleted_before_its_other_objects(api: RawClient, core: str, maps: str) -> None:
     api.create(maps, {"metadata": {"name": "a"}})
     body = bound_pod()
     body["metadata"]["finalizers"] = [FINALIZER]
@@ -244,7 +244,7 @@ def test_the_pods_of_a_namespace_are_deleted_before_its_other_objects(api: Api, 
     api.create("/api/v1/namespaces", {"metadata": {"name": core.rpartition("/")[2]}})
 
 
-def test_the_default_namespace_cannot_be_deleted(api: Api) -> None:
+def test_the_default_namespace_cannot_be_deleted(api: RawClient) -> None:
     said = api.delete("/api/v1/namespaces/default")
     assert (said["code"], said["reason"]) == (403, "Forbidden")
     assert said["message"] == 'namespaces "default" is forbidden: this namespace may not be deleted'

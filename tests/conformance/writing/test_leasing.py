@@ -11,7 +11,7 @@ import pytest
 from informers.objects.views import Json
 from leaderelection import Config, LeaderElector, Leadership, LeaseLock
 from pysedna.testing import Cluster
-from tests.conformance.writing.api import Api
+from tests.conformance.writing.raw_client import RawClient
 
 
 @pytest.fixture
@@ -58,7 +58,7 @@ def _lease(holder: str, **spec: Any) -> Json:
     return {"metadata": {"name": "l"}, "spec": {**held, **spec}}
 
 
-def test_only_one_of_two_updates_of_a_lease_at_the_same_version_succeeds(api: Api, leases: str) -> None:
+def test_only_one_of_two_updates_of_a_lease_at_the_same_version_succeeds(api: RawClient, leases: str) -> None:
     free = api.create(leases, _lease(""))
     assert free["spec"]["renewTime"] == "2026-01-02T03:04:05.678901Z"
     mine = api.replace(f"{leases}/l", {**free, "spec": {**free["spec"], "holderIdentity": "a"}})
@@ -70,7 +70,7 @@ def test_only_one_of_two_updates_of_a_lease_at_the_same_version_succeeds(api: Ap
     assert api.create(leases, _lease("c"))["reason"] == "AlreadyExists"
 
 
-def test_a_lease_is_not_replaced_without_its_version(api: Api, leases: str) -> None:
+def test_a_lease_is_not_replaced_without_its_version(api: RawClient, leases: str) -> None:
     api.create(leases, _lease("a"))
     said = api.replace(f"{leases}/l", _lease("b"))
     assert (said["code"], said["reason"]) == (422, "Invalid")
@@ -81,13 +81,13 @@ def test_a_lease_is_not_replaced_without_its_version(api: Api, leases: str) -> N
     ("spec", "field"),
     [({"leaseDurationSeconds": 0}, "spec.leaseDurationSeconds"), ({"leaseTransitions": -1}, "spec.leaseTransitions")],
 )
-def test_an_invalid_lease_is_refused(api: Api, leases: str, spec: Json, field: str) -> None:
+def test_an_invalid_lease_is_refused(api: RawClient, leases: str, spec: Json, field: str) -> None:
     said = api.create(leases, _lease("a", **spec))
     assert (said["code"], said["reason"]) == (422, "Invalid")
     assert [cause["field"] for cause in said["details"]["causes"]] == [field]
 
 
-def test_a_lease_time_without_microsecond_format_is_refused(api: Api, leases: str) -> None:
+def test_a_lease_time_without_microsecond_format_is_refused(api: RawClient, leases: str) -> None:
     for time in ("yesterday", 5, "2026-01-02T03:04:05Z", "2026-01-02T03:04:05.1234567Z"):
         said = api.create(leases, _lease("a", renewTime=time))
         assert (said["code"], said["reason"]) == (400, "BadRequest")

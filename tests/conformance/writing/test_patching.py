@@ -9,20 +9,20 @@ import pytest
 
 from informers.objects.views import Json
 from tests.conformance.manifests import workload
-from tests.conformance.writing.api import Api
+from tests.conformance.writing.raw_client import RawClient
 
 Make = Callable[..., Json]
 
 
 @pytest.fixture
-def path(api: Api, core: str) -> str:
+def path(api: RawClient, core: str) -> str:
     """A ConfigMap."""
     api.create(f"{core}/configmaps", {"metadata": {"name": "a", "labels": {"l": "1"}}, "data": {"b": "1", "c": "2"}})
     return f"{core}/configmaps/a"
 
 
 @pytest.fixture
-def deployment(api: Api, apps: str) -> str:
+def deployment(api: RawClient, apps: str) -> str:
     """A paused Deployment with two containers."""
     body = workload(replicas=0, paused=True)
     body["spec"]["template"]["spec"]["containers"] = [
@@ -48,7 +48,7 @@ def _containers(obj: Json) -> dict[str, Json]:
     return {container["name"]: container for container in obj["spec"]["template"]["spec"]["containers"]}
 
 
-def test_a_json_patch_does_its_operations_in_order(api: Api, path: str) -> None:
+def test_a_json_patch_does_its_operations_in_order(api: RawClient, path: str) -> None:
     patched = api.json_patch(
         path,
         [
@@ -75,14 +75,14 @@ def test_a_json_patch_does_its_operations_in_order(api: Api, path: str) -> None:
         {"op": "move", "from": "/data/none", "path": "/data/x"},
     ],
 )
-def test_a_json_patch_that_does_not_fit_is_refused_as_a_whole(api: Api, path: str, operation: Json) -> None:
+def test_a_json_patch_that_does_not_fit_is_refused_as_a_whole(api: RawClient, path: str, operation: Json) -> None:
     before = api.get(path)
     said = api.json_patch(path, [{"op": "replace", "path": "/data/b", "value": "9"}, operation])
     assert (said["code"], said["reason"]) == (422, "Invalid")
     assert api.get(path) == before
 
 
-def test_a_merge_patch_removes_null_fields_and_replaces_lists(api: Api, path: str, deployment: str) -> None:
+def test_a_merge_patch_removes_null_fields_and_replaces_lists(api: RawClient, path: str, deployment: str) -> None:
     patched = api.merge(path, {"data": {"b": None, "d": "3"}, "metadata": {"labels": None}})
     assert patched["data"] == {"c": "2", "d": "3"}
     assert "labels" not in patched["metadata"]
@@ -101,12 +101,12 @@ def test_a_merge_patch_removes_null_fields_and_replaces_lists(api: Api, path: st
         ("strategic", [1]),
     ],
 )
-def test_a_patch_of_the_wrong_shape_is_refused(api: Api, path: str, kind: str, patch: object) -> None:
+def test_a_patch_of_the_wrong_shape_is_refused(api: RawClient, path: str, kind: str, patch: object) -> None:
     said = getattr(api, kind)(path, patch)
     assert (said["code"], said["reason"]) in [(400, "BadRequest"), (422, "Invalid")]
 
 
-def test_a_patched_object_is_validated_as_a_whole(api: Api, path: str, deployment: str) -> None:
+def test_a_patched_object_is_validated_as_a_whole(api: RawClient, path: str, deployment: str) -> None:
     said = api.merge(deployment, {"spec": {"replicas": -1}})
     assert (said["code"], said["reason"]) == (422, "Invalid")
     assert [cause["field"] for cause in said["details"]["causes"]] == ["spec.replicas"]
@@ -115,7 +115,7 @@ def test_a_patched_object_is_validated_as_a_whole(api: Api, path: str, deploymen
     assert [cause["field"] for cause in said["details"]["causes"]] == ["patch"]
 
 
-def test_a_patch_cannot_give_another_name_or_kind(api: Api, path: str) -> None:
+def test_a_patch_cannot_give_another_name_or_kind(api: RawClient, path: str) -> None:
     for patch in ({"metadata": {"name": "other"}}, {"metadata": {"namespace": "default"}}):
         said = api.merge(path, patch)
         assert (said["code"], said["reason"]) == (400, "BadRequest")
@@ -124,7 +124,7 @@ def test_a_patch_cannot_give_another_name_or_kind(api: Api, path: str) -> None:
         assert (said["code"], said["reason"]) == (422, "Invalid")
 
 
-def test_a_patch_with_an_old_version_is_a_conflict(api: Api, path: str) -> None:
+def test_a_patch_with_an_old_version_is_a_conflict(api: RawClient, path: str) -> None:
     version = api.get(path)["metadata"]["resourceVersion"]
     patch = {"metadata": {"resourceVersion": version}, "data": {"b": "2"}}
     assert api.merge(path, patch)["data"]["b"] == "2"
@@ -132,12 +132,12 @@ def test_a_patch_with_an_old_version_is_a_conflict(api: Api, path: str) -> None:
     assert (said["code"], said["reason"]) == (409, "Conflict")
 
 
-def test_a_missing_object_cannot_be_patched(api: Api, core: str) -> None:
+def test_a_missing_object_cannot_be_patched(api: RawClient, core: str) -> None:
     said = api.merge(f"{core}/configmaps/none", {"data": {}})
     assert (said["code"], said["reason"]) == (404, "NotFound")
 
 
-def test_custom_resources_take_no_strategic_patches(api: Api, define: Callable, widget: Make) -> None:
+def test_custom_resources_take_no_strategic_patches(api: RawClient, define: Callable, widget: Make) -> None:
     widgets = define()
     api.create(widgets, widget())
     said = api.strategic(f"{widgets}/w", {"metadata": {"labels": {"a": "b"}}})
@@ -147,7 +147,7 @@ def test_custom_resources_take_no_strategic_patches(api: Api, define: Callable, 
     ] == {"a": "b"}
 
 
-def test_a_strategic_patch_merges_containers_env_and_ports_by_their_keys(api: Api, deployment: str) -> None:
+def test_a_strategic_patch_merges_containers_env_and_ports_by_their_keys(api: RawClient, deployment: str) -> None:
     main = {
         "name": "main",
         "env": [{"name": "B", "value": "9"}, {"name": "C", "value": "3"}],
@@ -166,7 +166,7 @@ def test_a_strategic_patch_merges_containers_env_and_ports_by_their_keys(api: Ap
     assert patched["main"]["args"] == ["z"]
 
 
-def test_a_strategic_patch_honors_delete_and_replace_directives(api: Api, deployment: str) -> None:
+def test_a_strategic_patch_honors_delete_and_replace_directives(api: RawClient, deployment: str) -> None:
     patch = _template(containers=[{"name": "side", "$patch": "delete"}])
     assert set(_containers(api.strategic(deployment, patch))) == {"main"}
     main = {"name": "main", "env": [{"$patch": "replace"}, {"name": "Z", "value": "26"}]}
@@ -179,7 +179,7 @@ def test_a_strategic_patch_honors_delete_and_replace_directives(api: Api, deploy
     assert patched["metadata"]["labels"] == {"only": "this"}
 
 
-def test_retain_keys_clears_the_fields_that_it_does_not_list(api: Api, deployment: str) -> None:
+def test_retain_keys_clears_the_fields_that_it_does_not_list(api: RawClient, deployment: str) -> None:
     patch = {"spec": {"strategy": {"$retainKeys": ["type"], "type": "Recreate"}}}
     assert api.strategic(deployment, patch)["spec"]["strategy"] == {"type": "Recreate"}
     volumes = _template(volumes=[{"name": "v", "emptyDir": {}}])
@@ -189,7 +189,7 @@ def test_retain_keys_clears_the_fields_that_it_does_not_list(api: Api, deploymen
     assert volume.keys() == {"name", "hostPath"}
 
 
-def test_lists_of_scalars_are_merged_as_sets_if_the_type_has_that_strategy(api: Api, path: str) -> None:
+def test_lists_of_scalars_are_merged_as_sets_if_the_type_has_that_strategy(api: RawClient, path: str) -> None:
     metadata = {"finalizers": ["example.com/a", "example.com/b"]}
     api.merge(path, {"metadata": metadata})
     patched = api.strategic(path, {"metadata": {"finalizers": ["example.com/c", "example.com/a"]}})
@@ -199,7 +199,7 @@ def test_lists_of_scalars_are_merged_as_sets_if_the_type_has_that_strategy(api: 
     api.merge(path, {"metadata": {"finalizers": None}})
 
 
-def test_a_given_order_of_elements_is_kept(api: Api, deployment: str) -> None:
+def test_a_given_order_of_elements_is_kept(api: RawClient, deployment: str) -> None:
     patch = _template(
         **{
             "$setElementOrder/containers": [{"name": "new"}, {"name": "side"}, {"name": "main"}],
@@ -217,7 +217,7 @@ def test_a_given_order_of_elements_is_kept(api: Api, deployment: str) -> None:
         {"spec": {"template": {"spec": {"containers": {"name": "main"}}}}},
     ],
 )
-def test_an_invalid_strategic_patch_is_refused(api: Api, deployment: str, patch: Json) -> None:
+def test_an_invalid_strategic_patch_is_refused(api: RawClient, deployment: str, patch: Json) -> None:
     before = api.get(deployment)["spec"]
     said = api.strategic(deployment, patch)
     assert said["status"] == "Failure"

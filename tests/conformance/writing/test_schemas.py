@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from informers.objects.views import Json
-from tests.conformance.writing.api import Api
+from tests.conformance.writing.raw_client import RawClient
 from tests.support.waiting import eventually
 
 Make = Callable[..., Json]
@@ -24,7 +24,7 @@ STRING: Json = {"type": "string"}
 
 
 def test_fields_that_the_schema_does_not_know_are_dropped_at_every_depth(
-    api: Api, define: Define, widget: Make
+    api: RawClient, define: Define, widget: Make
 ) -> None:
     spec = _object(
         size=INTEGER,
@@ -42,7 +42,7 @@ def test_fields_that_the_schema_does_not_know_are_dropped_at_every_depth(
 
 
 def test_preserved_unknown_fields_stay_and_known_ones_below_them_are_pruned_by_their_schema(
-    api: Api, define: Define, widget: Make
+    api: RawClient, define: Define, widget: Make
 ) -> None:
     raw = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
     widgets = define(_object(raw=raw, half={**_object(known=_object(a=INTEGER)), **raw}))
@@ -54,7 +54,7 @@ def test_preserved_unknown_fields_stay_and_known_ones_below_them_are_pruned_by_t
     }
 
 
-def test_a_root_that_preserves_unknown_fields_needs_no_type(api: Api, namespace: str) -> None:
+def test_a_root_that_preserves_unknown_fields_needs_no_type(api: RawClient, namespace: str) -> None:
     version = _version(schema={"openAPIV3Schema": {"x-kubernetes-preserve-unknown-fields": True}})
     definition = _create_definition(api, namespace, {"versions": [version]})
     assert definition["kind"] == "CustomResourceDefinition"
@@ -64,7 +64,7 @@ def test_a_root_that_preserves_unknown_fields_needs_no_type(api: Api, namespace:
     api.delete(f"/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{definition['metadata']['name']}")
 
 
-def test_embedded_resources_keep_their_kind_and_metadata(api: Api, define: Define, widget: Make) -> None:
+def test_embedded_resources_keep_their_kind_and_metadata(api: RawClient, define: Define, widget: Make) -> None:
     embedded = {"type": "object", "x-kubernetes-embedded-resource": True, "properties": {"spec": {"type": "object"}}}
     widgets = define(_object(template=embedded))
     template = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "x"}, "spec": {"a": 1}, "other": 1}
@@ -76,7 +76,7 @@ def test_embedded_resources_keep_their_kind_and_metadata(api: Api, define: Defin
 
 
 def test_the_default_of_a_status_appears_in_every_response_until_a_status_is_written(
-    api: Api, define: Define, widget: Make
+    api: RawClient, define: Define, widget: Make
 ) -> None:
     fields = _object(observedGeneration=INTEGER, note=STRING, phase={**STRING, "default": "New"})
     properties = {"spec": _object(size=INTEGER), "status": {**fields, "default": {"observedGeneration": -1}}}
@@ -99,7 +99,7 @@ def test_the_default_of_a_status_appears_in_every_response_until_a_status_is_wri
     assert api.merge(f"{widgets}/w/status", {"status": None})["status"] == default
 
 
-def test_absent_fields_are_defaulted_if_their_parent_exists(api: Api, define: Define, widget: Make) -> None:
+def test_absent_fields_are_defaulted_if_their_parent_exists(api: RawClient, define: Define, widget: Make) -> None:
     spec = _object(
         mode={"type": "string", "default": "a"},
         inner=_object(size={"type": "integer", "default": 3}),
@@ -116,7 +116,7 @@ def test_absent_fields_are_defaulted_if_their_parent_exists(api: Api, define: De
     assert "spec" not in api.create(widgets, bare)
 
 
-def test_stored_objects_are_read_with_the_current_schema(api: Api, define: Define, widget: Make) -> None:
+def test_stored_objects_are_read_with_the_current_schema(api: RawClient, define: Define, widget: Make) -> None:
     widgets = define(_object(size=INTEGER, old=INTEGER))
     made = api.create(widgets, widget(size=1, old=2))
     define(_object(size=INTEGER, mode={"type": "string", "default": "a"}))
@@ -124,7 +124,7 @@ def test_stored_objects_are_read_with_the_current_schema(api: Api, define: Defin
     assert api.get(f"{widgets}/w")["metadata"]["resourceVersion"] == made["metadata"]["resourceVersion"]
 
 
-def test_a_null_is_kept_where_it_may_be_and_dropped_elsewhere(api: Api, define: Define, widget: Make) -> None:
+def test_a_null_is_kept_where_it_may_be_and_dropped_elsewhere(api: RawClient, define: Define, widget: Make) -> None:
     spec = _object(
         maybe={"type": "string", "nullable": True},
         filled={"type": "string", "default": "d"},
@@ -137,7 +137,7 @@ def test_a_null_is_kept_where_it_may_be_and_dropped_elsewhere(api: Api, define: 
     assert "plain" not in api.create(widgets, widget("v", plain=None))["spec"]
 
 
-def test_int_or_string_takes_both_and_nothing_else(api: Api, define: Define, widget: Make) -> None:
+def test_int_or_string_takes_both_and_nothing_else(api: RawClient, define: Define, widget: Make) -> None:
     port = {"x-kubernetes-int-or-string": True, "anyOf": [INTEGER, STRING]}
     widgets = define(_object(port=port, bare={"x-kubernetes-int-or-string": True}))
     for name, value in {"a": 80, "b": "http"}.items():
@@ -195,7 +195,7 @@ BROKEN: list[tuple[str, object, str, str, str]] = [
 ]
 
 
-def test_a_value_that_breaks_a_rule_is_named_with_its_field(api: Api, define: Define, widget: Make) -> None:
+def test_a_value_that_breaks_a_rule_is_named_with_its_field(api: RawClient, define: Define, widget: Make) -> None:
     widgets = define(RULES)
     group = widget()["apiVersion"].partition("/")[0]
     for field, value, reason, where, message in BROKEN:
@@ -206,7 +206,7 @@ def test_a_value_that_breaks_a_rule_is_named_with_its_field(api: Api, define: De
         assert said["message"] == f'Widget.{group} "w" is invalid: spec.{where}: {message}'
 
 
-def test_every_violation_has_a_separate_cause(api: Api, define: Define, widget: Make) -> None:
+def test_every_violation_has_a_separate_cause(api: RawClient, define: Define, widget: Make) -> None:
     widgets = define({**RULES, "required": ["size"]})
     said = api.create(widgets, widget(mode="c", needy={}, flag=1))
     causes = {(cause["field"], cause["reason"]) for cause in said["details"]["causes"]}
@@ -222,7 +222,7 @@ def test_every_violation_has_a_separate_cause(api: Api, define: Define, widget: 
 
 
 def test_numbers_that_are_no_integers_of_the_format_are_refused(
-    api: Api, define: Define, widget: Make, server_version: tuple[int, int]
+    api: RawClient, define: Define, widget: Make, server_version: tuple[int, int]
 ) -> None:
     widgets = define(RULES)
     too_large = [{"small": 1 << 31}] if server_version >= (1, 37) else []  # older servers ignore the format int32
@@ -231,7 +231,7 @@ def test_numbers_that_are_no_integers_of_the_format_are_refused(
         assert (said["code"], said["reason"]) == (422, "Invalid")
 
 
-def test_one_of_requires_exactly_one_matching_schema(api: Api, define: Define, widget: Make) -> None:
+def test_one_of_requires_exactly_one_matching_schema(api: RawClient, define: Define, widget: Make) -> None:
     spec = _object(a=INTEGER, b=INTEGER)
     spec["oneOf"] = [{"required": ["a"]}, {"required": ["b"]}]
     widgets = define(spec)
@@ -243,7 +243,7 @@ def test_one_of_requires_exactly_one_matching_schema(api: Api, define: Define, w
         assert text.startswith('Invalid value: "": "spec" must validate one and only one schema (oneOf)')
 
 
-def test_strict_field_validation_names_every_unknown_field(api: Api, define: Define, widget: Make) -> None:
+def test_strict_field_validation_names_every_unknown_field(api: RawClient, define: Define, widget: Make) -> None:
     widgets = define(_object(size=INTEGER, inner=_object(a=INTEGER), list={"type": "array", "items": _object()}))
     wrong = widget(size=1, other=2, inner={"b": 1}, list=[{"c": 1}])
     wrong["metadata"]["wrong"] = "x"
@@ -259,7 +259,7 @@ def test_strict_field_validation_names_every_unknown_field(api: Api, define: Def
     assert 'unknown field "spec.other"' in said["message"]
 
 
-def test_a_custom_body_names_its_kind_and_version(api: Api, define: Define, widget: Make) -> None:
+def test_a_custom_body_names_its_kind_and_version(api: RawClient, define: Define, widget: Make) -> None:
     widgets = define()
     for wrong in ({"kind": ""}, {"apiVersion": ""}):
         said = api.create(widgets, {**widget(), **wrong})
@@ -270,7 +270,7 @@ def test_a_custom_body_names_its_kind_and_version(api: Api, define: Define, widg
     assert (said["code"], said["reason"]) == (400, "BadRequest")
 
 
-def test_every_served_version_shows_the_same_objects(api: Api, define: Define, widget: Make) -> None:
+def test_every_served_version_shows_the_same_objects(api: RawClient, define: Define, widget: Make) -> None:
     spec = _object(size=INTEGER, more=STRING)
     second = {
         "name": "v2",
@@ -295,7 +295,7 @@ def test_every_served_version_shows_the_same_objects(api: Api, define: Define, w
     assert api.get(f"{widgets.replace('/v1/', '/v0/')}/w")["code"] == 404
 
 
-def test_printer_columns_become_the_columns_of_a_table(api: Api, define: Define, widget: Make) -> None:
+def test_printer_columns_become_the_columns_of_a_table(api: RawClient, define: Define, widget: Make) -> None:
     columns = [
         {"name": "Size", "type": "integer", "jsonPath": ".spec.size", "description": "How big"},
         {"name": "First", "type": "string", "jsonPath": ".spec.list[0]"},
@@ -354,7 +354,7 @@ COLUMNS = [
 ]
 
 
-def test_printer_columns_use_the_json_path_of_kubernetes(api: Api, define: Define, widget: Make) -> None:
+def test_printer_columns_use_the_json_path_of_kubernetes(api: RawClient, define: Define, widget: Make) -> None:
     columns = [{"name": f"c{index}", "type": type, "jsonPath": path} for index, (type, path, _) in enumerate(COLUMNS)]
     widgets = define({"type": "object", "x-kubernetes-preserve-unknown-fields": True}, additionalPrinterColumns=columns)
     spec = {
@@ -367,7 +367,7 @@ def test_printer_columns_use_the_json_path_of_kubernetes(api: Api, define: Defin
 
 
 @pytest.mark.parametrize("path", [".spec[", '.spec["a"]'])
-def test_a_table_ends_before_a_column_with_a_malformed_path(api: Api, define: Define, path: str) -> None:
+def test_a_table_ends_before_a_column_with_a_malformed_path(api: RawClient, define: Define, path: str) -> None:
     paths = {"Before": ".spec.a", "Malformed": path, "After": ".spec.b"}
     columns = [{"name": name, "type": "string", "jsonPath": text} for name, text in paths.items()]
     table = api.table(define(additionalPrinterColumns=columns))
@@ -390,7 +390,7 @@ PATTERNS = [  # with a value that matches, and one that does not
 ]
 
 
-def test_patterns_are_re2(api: Api, define: Define, widget: Make) -> None:
+def test_patterns_are_re2(api: RawClient, define: Define, widget: Make) -> None:
     fields = {f"f{index}": row for index, row in enumerate(PATTERNS)}
     widgets = define(_object(**{name: {**STRING, "pattern": row[0]} for name, row in fields.items()}))
     assert _causes(api.create(widgets, widget("good", **{name: row[1] for name, row in fields.items()}))) == []
@@ -406,7 +406,7 @@ def _keyed(*keys: str, **properties: Json) -> Json:
 SET: Json = {"type": "array", "items": STRING, "x-kubernetes-list-type": "set"}
 
 
-def test_duplicates_in_keyed_lists_are_refused(api: Api, define: Define, widget: Make) -> None:
+def test_duplicates_in_keyed_lists_are_refused(api: RawClient, define: Define, widget: Make) -> None:
     ports = _keyed("port", "protocol", port=INTEGER, protocol={**STRING, "default": "TCP"}, tags=SET)
     sets = {"type": "object", "additionalProperties": SET}
     widgets = define(_object(ports=ports, sets=sets, plain={"type": "array", "items": STRING}))
@@ -420,7 +420,7 @@ def test_duplicates_in_keyed_lists_are_refused(api: Api, define: Define, widget:
 
 
 def test_an_object_with_duplicates_from_before_the_list_type_can_be_updated(
-    api: Api, define: Define, widget: Make
+    api: RawClient, define: Define, widget: Make
 ) -> None:
     widgets = define(_object(tags={"type": "array", "items": STRING}))
     api.create(widgets, widget(tags=["a", "a"]))
@@ -434,7 +434,7 @@ def _ruled(schema: Json, *rules: Json) -> Json:
 
 
 def test_a_transition_rule_in_a_keyed_list_compares_items_with_the_same_key(
-    api: Api, define: Define, widget: Make
+    api: RawClient, define: Define, widget: Make
 ) -> None:
     parts = _keyed("id", id=INTEGER, size=_ruled(INTEGER, {"rule": "self >= oldSelf"}))
     widgets = define(_object(parts={**parts, "maxItems": 9}))
@@ -443,14 +443,16 @@ def test_a_transition_rule_in_a_keyed_list_compares_items_with_the_same_key(
     assert _causes(api.merge(f"{widgets}/w", {"spec": {"parts": changed}})) == [("spec.parts[2].size", "Invalid")]
 
 
-def test_a_rule_may_name_its_field_and_reason(api: Api, define: Define, widget: Make) -> None:
+def test_a_rule_may_name_its_field_and_reason(api: RawClient, define: Define, widget: Make) -> None:
     reasons = {"a": "Duplicate", "b": "Forbidden", "c": "Invalid", "d": "Required"}
     rules = [{"rule": "false", "fieldPath": f".{name}", "reason": f"FieldValue{why}"} for name, why in reasons.items()]
     widgets = define(_ruled(_object(**dict.fromkeys(reasons, STRING)), *rules))
     assert _causes(api.create(widgets, widget())) == [(f"spec.{name}", why) for name, why in reasons.items()]
 
 
-def test_rules_with_the_libraries_of_kubernetes_let_valid_objects_pass(api: Api, define: Define, widget: Make) -> None:
+def test_rules_with_the_libraries_of_kubernetes_let_valid_objects_pass(
+    api: RawClient, define: Define, widget: Make
+) -> None:
     rules = [
         "isURL(self.url) && !isIP(self.url)",
         "quantity('1Gi').isInteger()",
@@ -479,7 +481,7 @@ def _schema(spec: Json) -> Json:
     return {"versions": [_version(schema={"openAPIV3Schema": _object(spec=spec)})]}
 
 
-def _create_definition(api: Api, namespace: str, change: Json) -> Json:
+def _create_definition(api: RawClient, namespace: str, change: Json) -> Json:
     group = f"{namespace}.example.com"
     names = {"plural": "widgets", "kind": "Widget"}
     spec = {"group": group, "scope": "Namespaced", "names": names, "versions": [_version()], **change}
@@ -496,7 +498,7 @@ def _create_definition(api: Api, namespace: str, change: Json) -> Json:
 
 @pytest.mark.parametrize(("type", "word"), [("array", "items"), ("object", "additionalProperties")])
 def test_a_nested_schema_with_a_value_of_the_wrong_json_type_cannot_be_decoded(
-    api: Api, namespace: str, type: str, word: str
+    api: RawClient, namespace: str, type: str, word: str
 ) -> None:
     said = _create_definition(api, namespace, _schema({"type": type, word: {"type": "string", "format": []}}))
     assert (said["code"], said["reason"]) == (400, "BadRequest")
@@ -538,7 +540,7 @@ def test_a_nested_schema_with_a_value_of_the_wrong_json_type_cannot_be_decoded(
     ],
 )
 def test_a_definition_is_refused_with_the_field_that_is_wrong(
-    api: Api, namespace: str, change: Json, field: str
+    api: RawClient, namespace: str, change: Json, field: str
 ) -> None:
     said = _create_definition(api, namespace, change)
     assert (said["code"], said["reason"]) == (422, "Invalid")
@@ -548,7 +550,9 @@ def test_a_definition_is_refused_with_the_field_that_is_wrong(
 
 
 @pytest.mark.slow
-def test_deleting_a_definition_deletes_its_objects(api: Api, define: Define, widget: Make, namespace: str) -> None:
+def test_deleting_a_definition_deletes_its_objects(
+    api: RawClient, define: Define, widget: Make, namespace: str
+) -> None:
     widgets = define()
     body = widget()
     body["metadata"]["finalizers"] = ["example.com/hold"]
@@ -563,7 +567,7 @@ def test_deleting_a_definition_deletes_its_objects(api: Api, define: Define, wid
 
 
 def test_a_stricter_schema_applies_only_to_changed_fields(
-    api: Api, define: Callable[..., str], widget: Callable[..., Json]
+    api: RawClient, define: Callable[..., str], widget: Callable[..., Json]
 ) -> None:
     path = define({"type": "object", "properties": {"a": {"type": "integer"}, "b": {"type": "integer"}}})
     api.create(path, widget(a=1))

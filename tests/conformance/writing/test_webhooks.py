@@ -17,7 +17,7 @@ from pysedna.admission.review import Handler, Request, Response, allow, deny, pa
 from pysedna.admission.server import AdmissionServer
 from pysedna.testing import Cluster, install_webhooks
 from tests.conformance.manifests import bound_pod, workload
-from tests.conformance.writing.api import Api
+from tests.conformance.writing.raw_client import RawClient
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.needs_cluster
@@ -100,7 +100,7 @@ def config_map(name: str = "a", **data: str) -> Json:
     return {"metadata": {"name": name}, "data": data}
 
 
-def test_rules_and_selectors_decide_which_webhooks_are_asked(api: Api, core: str, webhooks: Webhooks) -> None:
+def test_rules_and_selectors_decide_which_webhooks_are_asked(api: RawClient, core: str, webhooks: Webhooks) -> None:
     life = ["CREATE", "UPDATE", "UPDATE status", "DELETE"]
     whole = ["CREATE", "UPDATE", "DELETE"]
     cases: dict[str, tuple[Json, list[str]]] = {
@@ -138,7 +138,7 @@ def test_rules_and_selectors_decide_which_webhooks_are_asked(api: Api, core: str
     assert asked == {path: expected for path, (_, expected) in cases.items()}
 
 
-def test_match_conditions_decide_which_webhooks_are_asked(api: Api, core: str, webhooks: Webhooks) -> None:
+def test_match_conditions_decide_which_webhooks_are_asked(api: RawClient, core: str, webhooks: Webhooks) -> None:
     cases = {
         "new": ("oldObject == null && object.data.size == '1'", ["CREATE"]),
         "changed": ("oldObject != null && object != null && object.data != oldObject.data", ["UPDATE"]),
@@ -175,7 +175,7 @@ def test_match_conditions_decide_which_webhooks_are_asked(api: Api, core: str, w
     ("policy", "others", "accepted"), [("Fail", [], False), ("Ignore", [], True), ("Fail", ["false"], True)]
 )
 def test_a_match_condition_that_fails_counts_unless_another_is_false(
-    api: Api, core: str, webhooks: Webhooks, policy: str, others: list[str], accepted: bool
+    api: RawClient, core: str, webhooks: Webhooks, policy: str, others: list[str], accepted: bool
 ) -> None:
     conditions = [{"name": f"c{i}", "expression": text} for i, text in enumerate(["object.data.tier == 'x'", *others])]
     members = {"matchConditions": conditions, "failurePolicy": policy}
@@ -190,7 +190,9 @@ def test_a_match_condition_that_fails_counts_unless_another_is_false(
         )
 
 
-def test_a_webhook_receives_the_details_of_the_request(api: Api, core: str, webhooks: Webhooks, namespace: str) -> None:
+def test_a_webhook_receives_the_details_of_the_request(
+    api: RawClient, core: str, webhooks: Webhooks, namespace: str
+) -> None:
     asked: list[Request] = []
 
     def handler(request: Request) -> Response:
@@ -223,7 +225,7 @@ def test_a_webhook_receives_the_details_of_the_request(api: Api, core: str, webh
     assert [request.dry_run for request in asked] == [False, True, False]
 
 
-def test_a_denial_reaches_the_client_with_its_status(api: Api, core: str, webhooks: Webhooks) -> None:
+def test_a_denial_reaches_the_client_with_its_status(api: RawClient, core: str, webhooks: Webhooks) -> None:
     def handler(request: Request) -> Response:
         return deny("size: at most 3 are allowed", code=422) if request.object["data"].get("size") == "4" else allow()
 
@@ -240,7 +242,7 @@ def test_a_denial_reaches_the_client_with_its_status(api: Api, core: str, webhoo
 
 @pytest.mark.parametrize(("policy", "copied"), [("Never", "nothing"), ("IfNeeded", "x")])
 def test_webhooks_change_an_object_in_the_order_of_their_configurations(
-    api: Api, core: str, webhooks: Webhooks, policy: str, copied: str
+    api: RawClient, core: str, webhooks: Webhooks, policy: str, copied: str
 ) -> None:
     def copy(request: Request) -> Response:
         request.object["data"]["copy"] = request.object["data"].get("other", "nothing")
@@ -260,7 +262,9 @@ def test_webhooks_change_an_object_in_the_order_of_their_configurations(
     assert api.create(f"{core}/configmaps", config_map(a="1"))["data"] == {"a": "1", "copy": copied, "other": "x"}
 
 
-def test_a_webhook_may_complete_an_object_that_is_invalid_without_it(api: Api, core: str, webhooks: Webhooks) -> None:
+def test_a_webhook_may_complete_an_object_that_is_invalid_without_it(
+    api: RawClient, core: str, webhooks: Webhooks
+) -> None:
     def image(request: Request) -> Response:
         assert request.object["spec"]["restartPolicy"] == "Always"  # defaults are there
         request.object["spec"]["containers"][0]["image"] = "busybox"
@@ -271,7 +275,9 @@ def test_a_webhook_may_complete_an_object_that_is_invalid_without_it(api: Api, c
     assert made["spec"]["containers"][0]["image"] == "busybox"
 
 
-def test_the_failure_policy_decides_when_a_webhook_does_not_answer(api: Api, core: str, webhooks: Webhooks) -> None:
+def test_the_failure_policy_decides_when_a_webhook_does_not_answer(
+    api: RawClient, core: str, webhooks: Webhooks
+) -> None:
     gone = {"clientConfig": {"url": "https://127.0.0.1:1/"}}
     ignored = webhooks.configuration("a", a={**gone, "failurePolicy": "Ignore"})
     webhooks.install(ignored, webhooks.serve())
@@ -287,7 +293,7 @@ def test_the_failure_policy_decides_when_a_webhook_does_not_answer(api: Api, cor
 
 @pytest.mark.slow
 def test_a_webhook_that_takes_too_long_has_failed_and_delays_no_other_write(
-    api: Api, core: str, webhooks: Webhooks
+    api: RawClient, core: str, webhooks: Webhooks
 ) -> None:
     reached, go = threading.Event(), threading.Event()
 
@@ -311,7 +317,7 @@ def test_a_webhook_that_takes_too_long_has_failed_and_delays_no_other_write(
 
 
 def test_a_patch_is_applied_again_if_the_object_changes_while_a_webhook_answers(
-    api: Api, core: str, webhooks: Webhooks
+    api: RawClient, core: str, webhooks: Webhooks
 ) -> None:
     path = f"{core}/configmaps/a"
 
@@ -330,7 +336,7 @@ def test_a_patch_is_applied_again_if_the_object_changes_while_a_webhook_answers(
 
 
 def test_a_webhook_for_one_version_is_asked_about_all(
-    api: Api, webhooks: Webhooks, define: Callable[..., str], widget: Callable[..., Json], namespace: str
+    api: RawClient, webhooks: Webhooks, define: Callable[..., str], widget: Callable[..., Json], namespace: str
 ) -> None:
     schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
     more = {"name": "v2", "served": True, "storage": False, "schema": schema}
@@ -349,7 +355,7 @@ def test_a_webhook_for_one_version_is_asked_about_all(
     assert asked == [("v1", "v1", "v1")]
 
 
-def test_a_webhook_is_asked_about_the_scale_of_an_object(api: Api, apps: str, webhooks: Webhooks) -> None:
+def test_a_webhook_is_asked_about_the_scale_of_an_object(api: RawClient, apps: str, webhooks: Webhooks) -> None:
     def limit(request: Request) -> Response:
         assert request.kind.kind == request.object["kind"] == "Scale"
         return deny("at most 1") if request.object["spec"].get("replicas", 0) > 1 else allow()
@@ -361,7 +367,9 @@ def test_a_webhook_is_asked_about_the_scale_of_an_object(api: Api, apps: str, we
     assert api.merge(f"{apps}/replicasets/d/scale", {"spec": {"replicas": 1}})["spec"] == {"replicas": 1}
 
 
-def test_a_webhook_can_deny_single_objects_of_a_delete_collection(api: Api, core: str, webhooks: Webhooks) -> None:
+def test_a_webhook_can_deny_single_objects_of_a_delete_collection(
+    api: RawClient, core: str, webhooks: Webhooks
+) -> None:
     def keep(request: Request) -> Response:
         assert request.name == ""
         return deny("it is needed") if request.old_object["metadata"]["name"] == "b" else allow()
@@ -437,7 +445,7 @@ def test_a_webhook_can_deny_single_objects_of_a_delete_collection(api: Api, core
     ],
 )
 def test_mistakes_in_a_configuration_are_named(
-    api: Api, webhooks: Webhooks, member: str, value: object, field: str, message: str
+    api: RawClient, webhooks: Webhooks, member: str, value: object, field: str, message: str
 ) -> None:
     configuration = webhooks.configuration(a={member: value})
     refused = api.create(f"/apis/{ADMISSION}/validatingwebhookconfigurations", configuration)
@@ -447,7 +455,7 @@ def test_mistakes_in_a_configuration_are_named(
     assert message in cause["message"]
 
 
-def test_kubectl_apply_changes_one_webhook_of_several(api: Api, webhooks: Webhooks) -> None:
+def test_kubectl_apply_changes_one_webhook_of_several(api: RawClient, webhooks: Webhooks) -> None:
     configurations = f"/apis/{ADMISSION}/validatingwebhookconfigurations"
     # They never match, as nothing serves them.
     unused = {"objectSelector": {"matchLabels": {"never": "set"}}, "clientConfig": {"url": "https://127.0.0.1:1"}}

@@ -39,7 +39,7 @@ MISSING = {
 }  # fmt: skip
 
 
-class Api:
+class Routes:
     """Answers as `answers` says by path, and 404 in plain text to everything else, as API servers do."""
 
     def __init__(self, answers):
@@ -52,7 +52,7 @@ class Api:
 
 
 def test_a_kind_that_was_never_served_is_refused_with_the_two_usual_causes(serve, connect):
-    foos = connect(serve(Api(SERVED))).resource("x.io/v1", "Bar")
+    foos = connect(serve(Routes(SERVED))).resource("x.io/v1", "Bar")
     with pytest.raises(KindNotFoundError, match=r"Bar in x\.io/v1: check the API version, or install"):
         foos.list()
 
@@ -60,7 +60,7 @@ def test_a_kind_that_was_never_served_is_refused_with_the_two_usual_causes(serve
 @pytest.mark.parametrize("known", [True, False], ids=["served before", "never seen"])
 @pytest.mark.parametrize(("answers", "error"), MISSING.values(), ids=MISSING)
 def test_a_kind_is_missing_only_if_discovery_works_and_lacks_it(serve, connect, answers, error, known):
-    api = Api(SERVED)
+    api = Routes(SERVED)
     foos = connect(serve(api)).resource("x.io/v1", "Foo")
     if known:
         assert len(foos.list()) == 0
@@ -82,7 +82,7 @@ def test_a_kind_is_missing_only_if_discovery_works_and_lacks_it(serve, connect, 
     ids=["named", "not named", "text"],
 )
 def test_an_object_is_missing_only_if_the_server_names_it(serve, connect, answer, error):
-    foos = connect(serve(Api(SERVED | {f"{VERSION}/namespaces/ns/foos/a": answer}))).resource("x.io/v1", "Foo")
+    foos = connect(serve(Routes(SERVED | {f"{VERSION}/namespaces/ns/foos/a": answer}))).resource("x.io/v1", "Foo")
     with pytest.raises(error) as caught:
         foos.get("ns/a")
     assert type(caught.value) is error
@@ -105,7 +105,7 @@ VERBS = {
 
 @pytest.mark.parametrize("call", VERBS.values(), ids=VERBS)
 def test_a_kind_that_is_not_served_never_looks_like_a_missing_object(serve, connect, call):
-    api = Api(SERVED)
+    api = Routes(SERVED)
     foos = connect(serve(api)).resource("x.io/v1", "Foo")
     foos.info()
     api.answers = {"/apis": groups()}
@@ -116,7 +116,7 @@ def test_a_kind_that_is_not_served_never_looks_like_a_missing_object(serve, conn
 
 def test_a_subresource_that_is_not_served_does_not_look_like_a_missing_object(serve, connect):
     answers = {f"{VERSION}/namespaces/ns/foos/a/status": status(404, "NotFound", name="a", kind="foos")}
-    foos = connect(serve(Api(SERVED | answers))).resource("x.io/v1", "Foo")
+    foos = connect(serve(Routes(SERVED | answers))).resource("x.io/v1", "Foo")
     with pytest.raises(KindNotFoundError, match="does not serve foos/status"):
         foos.patch("ns/a", {}, subresource="status")
 
@@ -124,5 +124,5 @@ def test_a_subresource_that_is_not_served_does_not_look_like_a_missing_object(se
 @pytest.mark.parametrize(("details", "error"), [({"name": "a"}, NotFoundError), ({}, ApiError)])
 def test_a_raw_request_tells_a_missing_object_from_a_path_that_is_not_served(serve, connect, details, error):
     with pytest.raises(ApiError) as caught:
-        connect(serve(Api({FOOS: status(404, "NotFound", **details)}))).raw("GET", FOOS)
+        connect(serve(Routes({FOOS: status(404, "NotFound", **details)}))).raw("GET", FOOS)
     assert (type(caught.value), caught.value.status) == (error, 404)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.localcluster.api import LocalApi
+from tests.support.api import Api
 from tests.support.objects import pod
 
 PODS = "/api/v1/namespaces/default/pods"
@@ -14,12 +14,12 @@ METADATA = "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io"
 METADATA_LIST = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io"
 
 
-def fill(api: LocalApi, *names: str, **labels: str) -> None:
+def fill(api: Api, *names: str, **labels: str) -> None:
     for name in names:
         assert api("POST", MAPS, {"metadata": {"name": name, "labels": labels}}).status == 201
 
 
-def test_all_pages_of_a_list_have_one_version(api: LocalApi) -> None:
+def test_all_pages_of_a_list_have_one_version(api: Api) -> None:
     fill(api, *"abcde")
     page = api.get(f"{MAPS}?limit=2")
     assert (page.names, page.metadata["remainingItemCount"]) == (["a", "b"], 3)
@@ -31,7 +31,7 @@ def test_all_pages_of_a_list_have_one_version(api: LocalApi) -> None:
     assert found == [*"abcde"]
 
 
-def test_items_of_built_in_lists_leave_out_their_kind(api: LocalApi) -> None:
+def test_items_of_built_in_lists_leave_out_their_kind(api: Api) -> None:
     fill(api, "a")
     listing = api.get(MAPS).json
     assert (listing["kind"], list(listing["items"][0])) == ("ConfigMapList", ["metadata"])
@@ -42,7 +42,7 @@ def test_items_of_built_in_lists_leave_out_their_kind(api: LocalApi) -> None:
         assert not {"kind", "apiVersion"} & api.get(f"/api/v1/{resource}").json["items"][0].keys()
 
 
-def test_an_expired_token_is_410_with_a_fresh_one(api: LocalApi) -> None:
+def test_an_expired_token_is_410_with_a_fresh_one(api: Api) -> None:
     fill(api, *"abc")
     token = api.get(f"{MAPS}?limit=1").metadata["continue"]
     fill(api, "d")
@@ -52,7 +52,7 @@ def test_an_expired_token_is_410_with_a_fresh_one(api: LocalApi) -> None:
     assert api.get(f"{MAPS}?limit=9&continue={answer.metadata['continue']}").names == ["b", "c", "d"]
 
 
-def test_a_version_from_the_future_is_504_with_its_cause(api: LocalApi) -> None:
+def test_a_version_from_the_future_is_504_with_its_cause(api: Api) -> None:
     answer = api.get(f"{MAPS}?resourceVersion=99999")
     assert (answer.status, answer.headers["Retry-After"]) == (504, "1")
     assert answer.json["details"] == {
@@ -71,7 +71,7 @@ def test_a_version_from_the_future_is_504_with_its_cause(api: LocalApi) -> None:
         ("fieldSelector=metadata.name%3Da", ["a"]),
     ],
 )
-def test_label_and_field_selectors_filter_a_list(api: LocalApi, query: str, expected: list[str]) -> None:
+def test_label_and_field_selectors_filter_a_list(api: Api, query: str, expected: list[str]) -> None:
     for name, app, node in [("a", "x", ""), ("b", "y", "n1")]:
         body = pod(name, **({"nodeName": node} if node else {}))
         body["metadata"]["labels"] = {"app": app}
@@ -96,7 +96,7 @@ def test_label_and_field_selectors_filter_a_list(api: LocalApi, query: str, expe
         (f"{PODS}/x/attach", 501, "pods/attach: not supported by the embedded cluster, use a real API server"),
     ],
 )
-def test_an_invalid_read_is_refused_with_a_status(api: LocalApi, path: str, status: int, message: str) -> None:
+def test_an_invalid_read_is_refused_with_a_status(api: Api, path: str, status: int, message: str) -> None:
     answer = api.get(path)
     assert (answer.status, answer.json["kind"], answer.json["code"]) == (status, "Status", status)
     assert answer.json["message"].startswith(message)
@@ -112,11 +112,11 @@ def test_an_invalid_read_is_refused_with_a_status(api: LocalApi, path: str, stat
         ("DELETE", "/api/v1/namespaces"),
     ],
 )
-def test_an_unsupported_method_is_405(api: LocalApi, method: str, path: str) -> None:
+def test_an_unsupported_method_is_405(api: Api, method: str, path: str) -> None:
     assert api(method, path, {"metadata": {"name": "x"}}).json["reason"] == "MethodNotAllowed"
 
 
-def test_other_media_types_are_refused(api: LocalApi) -> None:
+def test_other_media_types_are_refused(api: Api) -> None:
     assert api.get(PODS, accept="application/vnd.kubernetes.protobuf").status == 406
     assert api.get(PODS, accept="application/vnd.kubernetes.protobuf,application/json").status == 200
     answer = api("POST", PODS, b"k8s", content="application/cbor")
@@ -126,7 +126,7 @@ def test_other_media_types_are_refused(api: LocalApi) -> None:
 # Forms
 
 
-def test_get_and_list_can_return_partial_object_metadata(api: LocalApi) -> None:
+def test_get_and_list_can_return_partial_object_metadata(api: Api) -> None:
     fill(api, "a", app="x")
     one = api.get(f"{MAPS}/a", accept=METADATA).json
     assert (one["kind"], one["apiVersion"], one["metadata"]["labels"]) == (
@@ -138,7 +138,7 @@ def test_get_and_list_can_return_partial_object_metadata(api: LocalApi) -> None:
     assert (many["kind"], many["items"]) == ("PartialObjectMetadataList", [one])
 
 
-def test_a_table_of_pods_shows_readiness_status_restarts_and_node(api: LocalApi) -> None:
+def test_a_table_of_pods_shows_readiness_status_restarts_and_node(api: Api) -> None:
     api("POST", PODS, pod("a", nodeName="n1"))
     terminated = {"lastState": {"terminated": {"finishedAt": "2020-01-01T00:00:00Z"}}}
     waiting = {"state": {"waiting": {"reason": "CrashLoopBackOff"}}}
@@ -165,7 +165,7 @@ def test_a_table_of_pods_shows_readiness_status_restarts_and_node(api: LocalApi)
 # Discovery
 
 
-def test_discovery_lists_the_served_resources(api: LocalApi) -> None:
+def test_discovery_lists_the_served_resources(api: Api) -> None:
     assert api.get("/api").json["versions"] == ["v1"]
     groups = [group["name"] for group in api.get("/apis").json["groups"]]
     stored = ["apps", "autoscaling", "batch", "coordination.k8s.io", "apiextensions.k8s.io"]
@@ -186,7 +186,7 @@ def test_discovery_lists_the_served_resources(api: LocalApi) -> None:
     assert api.get("/apis/apps").json["preferredVersion"] == {"groupVersion": "apps/v1", "version": "v1"}
 
 
-def test_version_health_and_openapi_endpoints_are_served(api: LocalApi) -> None:
+def test_version_health_and_openapi_endpoints_are_served(api: Api) -> None:
     assert api.get("/version").json["major"] == "1"
     assert [api.get(path).text for path in ("/healthz", "/livez", "/readyz")] == ["ok"] * 3
     paths = api.get("/openapi/v3").json["paths"]
@@ -199,13 +199,13 @@ def test_version_health_and_openapi_endpoints_are_served(api: LocalApi) -> None:
 # Who may talk to it
 
 
-def test_browsers_and_foreign_host_names_are_refused(api: LocalApi) -> None:
+def test_browsers_and_foreign_host_names_are_refused(api: Api) -> None:
     assert api("GET", "/version", Origin="http://evil.example").status == 403
     assert api("GET", "/version", Host="evil.example").status == 403
     assert api("GET", "/version", Host="localhost:1234").status == 200
 
 
-def test_large_bodies_are_refused(api: LocalApi) -> None:
+def test_large_bodies_are_refused(api: Api) -> None:
     body = {"metadata": {"name": "big"}, "data": {"x": "y" * (3 << 20)}}
     answer = api("POST", MAPS, body)
     assert (answer.status, answer.json["reason"]) == (413, "RequestEntityTooLarge")

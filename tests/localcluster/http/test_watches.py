@@ -9,7 +9,7 @@ from contextlib import closing
 import pytest
 
 from informers.objects.views import Json
-from tests.localcluster.api import LocalApi
+from tests.support.api import Api
 from tests.support.waiting import eventually
 from tests.support.widgets import widget
 
@@ -19,14 +19,14 @@ TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 METADATA = "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io"
 
 
-def add(api: LocalApi, name: str, **labels: str) -> Json:
+def add(api: Api, name: str, **labels: str) -> Json:
     answer = api("POST", MAPS, {"metadata": {"name": name, "labels": labels}})
     assert answer.status == 201
     found: Json = answer.json
     return found
 
 
-def test_events_come_in_order_and_a_watch_resumes_anywhere(api: LocalApi) -> None:
+def test_events_come_in_order_and_a_watch_resumes_anywhere(api: Api) -> None:
     start = api.get(MAPS).metadata["resourceVersion"]
     stream = api.watch(MAPS, resourceVersion=start)
     add(api, "a")
@@ -39,7 +39,7 @@ def test_events_come_in_order_and_a_watch_resumes_anywhere(api: LocalApi) -> Non
     assert int(event["object"]["metadata"]["resourceVersion"]) > int(version)
 
 
-def test_entering_a_selector_is_added_and_leaving_it_is_deleted(api: LocalApi) -> None:
+def test_entering_a_selector_is_added_and_leaving_it_is_deleted(api: Api) -> None:
     stream = api.watch(MAPS, labelSelector="on=yes", resourceVersion=1)
     add(api, "a", on="no")
     for value in ("yes", "no"):
@@ -47,12 +47,12 @@ def test_entering_a_selector_is_added_and_leaving_it_is_deleted(api: LocalApi) -
     assert stream.seen(2) == [("ADDED", "a"), ("DELETED", "a")]
 
 
-def test_a_watch_ends_after_its_timeout(api: LocalApi) -> None:
+def test_a_watch_ends_after_its_timeout(api: Api) -> None:
     add(api, "a")
     assert [event["type"] for event in api.watch(MAPS, timeoutSeconds=1)] == ["ADDED"]
 
 
-def test_bookmarks_come_regularly_and_before_the_end(serve: Callable[..., LocalApi]) -> None:
+def test_bookmarks_come_regularly_and_before_the_end(serve: Callable[..., Api]) -> None:
     api = serve(bookmark_interval=0.05)
     stream = api.watch(MAPS, allowWatchBookmarks="true", timeoutSeconds=1, resourceVersion=1)
     first = stream.next()
@@ -61,7 +61,7 @@ def test_bookmarks_come_regularly_and_before_the_end(serve: Callable[..., LocalA
     assert {event["type"] for event in stream} == {"BOOKMARK"}
 
 
-def test_initial_events_end_with_their_bookmark(api: LocalApi) -> None:
+def test_initial_events_end_with_their_bookmark(api: Api) -> None:
     for name in "ab":
         add(api, name)
     stream = api.watch(MAPS, sendInitialEvents="true", resourceVersionMatch="NotOlderThan", allowWatchBookmarks="true")
@@ -72,12 +72,12 @@ def test_initial_events_end_with_their_bookmark(api: LocalApi) -> None:
     assert stream.seen(1) == [("ADDED", "c")]
 
 
-def test_initial_events_without_a_match_are_refused(api: LocalApi) -> None:
+def test_initial_events_without_a_match_are_refused(api: Api) -> None:
     answer = api.get(f"{MAPS}?watch=1&sendInitialEvents=true")
     assert (answer.status, answer.json["details"]["causes"][0]["field"]) == (422, "resourceVersionMatch")
 
 
-def test_a_compacted_version_is_an_error_event_in_a_200(api: LocalApi) -> None:
+def test_a_compacted_version_is_an_error_event_in_a_200(api: Api) -> None:
     add(api, "a")
     api.server.call(api.server.backend.store.compact)
     [event] = api.watch(MAPS, resourceVersion=1)
@@ -85,12 +85,12 @@ def test_a_compacted_version_is_an_error_event_in_a_200(api: LocalApi) -> None:
     assert event["object"]["message"].startswith("too old resource version: 1 (")
 
 
-def test_initial_events_from_the_future_are_an_error_event(api: LocalApi) -> None:
+def test_initial_events_from_the_future_are_an_error_event(api: Api) -> None:
     [event] = api.watch(MAPS, sendInitialEvents="true", resourceVersionMatch="NotOlderThan", resourceVersion=99999)
     assert (event["type"], event["object"]["code"]) == ("ERROR", 504)
 
 
-def test_metadata_and_tables_are_watched_too(api: LocalApi) -> None:
+def test_metadata_and_tables_are_watched_too(api: Api) -> None:
     add(api, "a")
     add(api, "b")
     event = api.watch(MAPS, accept=METADATA).next()
@@ -101,7 +101,7 @@ def test_metadata_and_tables_are_watched_too(api: LocalApi) -> None:
     assert [table["rows"][0]["cells"][0] for table in (first, second)] == ["a", "b"]
 
 
-def test_deleting_a_definition_ends_the_watches_of_its_objects(api: LocalApi, widgets: Json) -> None:
+def test_deleting_a_definition_ends_the_watches_of_its_objects(api: Api, widgets: Json) -> None:
     api("POST", DEFINITIONS, widgets)
     api("POST", "/apis/ex.io/v1/namespaces/default/widgets", widget("w"))
     stream = api.watch("/apis/ex.io/v1/widgets")
@@ -110,7 +110,7 @@ def test_deleting_a_definition_ends_the_watches_of_its_objects(api: LocalApi, wi
     assert [(event["type"], event["object"]["metadata"]["name"]) for event in stream] == [("DELETED", "w")]
 
 
-def test_dropped_watches_are_cut(api: LocalApi) -> None:
+def test_dropped_watches_are_cut(api: Api) -> None:
     streams = [api.watch(MAPS, resourceVersion=1) for _ in range(3)]
     api.server.drop_watches()
     eventually(lambda: api.server.watchers == 0)
@@ -119,14 +119,14 @@ def test_dropped_watches_are_cut(api: LocalApi) -> None:
             list(stream)
 
 
-def test_a_watch_is_removed_when_its_client_disconnects(api: LocalApi) -> None:
+def test_a_watch_is_removed_when_its_client_disconnects(api: Api) -> None:
     stream = api.watch(MAPS, resourceVersion=1)
     assert api.server.watchers == 1
     stream.close()
     eventually(lambda: api.server.watchers == 0)
 
 
-def test_a_stalled_reader_is_disconnected_and_does_not_slow_others(serve: Callable[..., LocalApi]) -> None:
+def test_a_stalled_reader_is_disconnected_and_does_not_slow_others(serve: Callable[..., Api]) -> None:
     api = serve(stall=1.0)
     stuck = socket.create_connection(("127.0.0.1", int(api.address.rpartition(":")[2])))
     stuck.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
@@ -142,7 +142,7 @@ def test_a_stalled_reader_is_disconnected_and_does_not_slow_others(serve: Callab
         eventually(lambda: api.server.watchers == 1)
 
 
-def test_stopping_the_server_ends_watches_at_once(serve: Callable[..., LocalApi]) -> None:
+def test_stopping_the_server_ends_watches_at_once(serve: Callable[..., Api]) -> None:
     api = serve()
     stream = api.watch(MAPS, resourceVersion=1)
     assert api.server.stop(timeout=20)

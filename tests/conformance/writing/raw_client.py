@@ -11,8 +11,8 @@ from informers.rest.client import Client
 TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io"
 
 
-class Api:
-    """Requests as they go over the wire; the answer is the decoded body, a `Status` too."""
+class RawClient:
+    """Returns the decoded body of each request, also a `Status`. Needs no HTTP, so it works on a `FakeClient`."""
 
     def __init__(self, client: Client) -> None:
         self.client = client
