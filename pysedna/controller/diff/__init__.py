@@ -10,5 +10,6 @@ Invariants:
 
 - A request is a read, a dry run, or is refused. `DryRunBackend` is the only place that decides this.
 - If anything was refused, the object counts as not previewed, even if the function has caught the error.
-- A `Preview` contains no value of a Secret that the reconcile has read or written.
+- A `Preview` hides the values of Secrets that the reconcile has read or written. Only a copy elsewhere that is short or
+  re-encoded can escape this.
 """
