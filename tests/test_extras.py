@@ -30,6 +30,7 @@ def run_without_extras(code: str, arguments: list[str], home: Path) -> subproces
     return subprocess.run(command, cwd=home, env={"HOME": str(home)}, capture_output=True, text=True, check=False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "extra"),
     [

@@ -214,6 +214,7 @@ def test_a_child_does_not_keep_ports_open(cluster):
         barrier.wait()
 
 
+@pytest.mark.slow
 def test_sigterm_ends_a_child_at_once_and_still_reaches_the_parent():
     received = SimpleQueue()
     with on_signals(received.put):

@@ -83,6 +83,7 @@ def run(system: str, program: str, *arguments: str, folder: Path) -> subprocess.
     return subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=60)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("system", SYSTEMS)
 def test_the_libraries_run_a_controller(system: str, embedded_cluster: LocalCluster, tmp_path: Path) -> None:
     done = run(system, LIBRARIES, embedded_cluster.kubeconfig, folder=tmp_path)

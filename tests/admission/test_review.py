@@ -104,6 +104,7 @@ def test_an_unchanged_object_needs_no_patch(certificate: Certificate) -> None:
     assert ask(certificate, lambda request: patch(request.object)) == {"allowed": True}
 
 
+@pytest.mark.slow
 @given(old=st.dictionaries(st.sampled_from(["a", "b"]), JSON), new=st.dictionaries(st.sampled_from(["a", "b"]), JSON))
 def test_the_patch_leads_from_the_old_object_to_the_new_one(old: Json, new: Json) -> None:
     response = json.loads(encode(body(object=old), "1", patch(new)))["response"]

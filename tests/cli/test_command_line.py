@@ -267,6 +267,7 @@ def test_a_manager_uses_the_context_that_is_named(tmp_path: Path, refused: str) 
         assert any(refused.removeprefix("http://") in line for line in process.stdout)
 
 
+@pytest.mark.slow
 def test_debug_logging_is_enabled_only_for_our_loggers(tmp_path: Path, refused: str) -> None:
     kubeconfig = write_kubeconfig(tmp_path / "config", refused)
     with started("manager", "--kubeconfig", kubeconfig, "--http", "", "--log-level", "debug") as process:
@@ -352,6 +353,7 @@ def test_localcluster_may_be_asked_to_stop_at_once() -> None:
         assert process.wait(30) == 0
 
 
+@pytest.mark.slow
 def test_localcluster_runs_for_the_time_of_a_program() -> None:
     code = "import sys, informers; c = informers.Client.from_kubeconfig(); print(c.raw('GET', '/readyz')); sys.exit(3)"
     result = run("localcluster", "--log-level", "error", "--", sys.executable, "-c", code)

@@ -95,6 +95,7 @@ def generate(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Generate:
     return run
 
 
+@pytest.mark.slow
 def test_an_object_comes_back_unchanged_and_its_parts_have_readable_names(generate: Generate) -> None:
     models = generate([CRD])
     pool = from_object(POOL, models.Pool)

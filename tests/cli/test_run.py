@@ -102,6 +102,7 @@ def output(project: Path) -> Iterator[IO[str]]:
     assert process.returncode == 0
 
 
+@pytest.mark.slow
 def test_a_change_restarts_the_controller_and_keeps_the_objects(project: Path, output: IO[str]) -> None:
     def wait_for(text: str) -> str:
         return next(line for line in output if text in line)

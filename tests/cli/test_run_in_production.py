@@ -152,6 +152,7 @@ HISTOGRAMS = [  # name, labels, and the number of finite buckets with the first 
 ]
 
 
+@pytest.mark.slow
 def test_the_metrics_have_the_names_labels_and_buckets_of_controller_runtime(arguments, namespace, issue, tmp_path):
     for source, name in zip(issue("webhook"), ("tls.crt", "tls.key"), strict=True):
         shutil.copy(source, tmp_path / name)
@@ -191,6 +192,7 @@ def attributes(message) -> dict[str, str]:
     return {attribute.key: attribute.value.string_value for attribute in message.attributes}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("log_format", "pattern"), [("json", '"trace_id":"{}"'), ("text", " trace_id={}\n")])
 def test_each_reconcile_is_a_trace_with_its_requests_and_log_lines(
     arguments, namespace, collector, log_format, pattern

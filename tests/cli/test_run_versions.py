@@ -27,6 +27,7 @@ def last_line(file: Path, *arguments: str) -> tuple[int, str]:
     return done.returncode, done.stderr.splitlines()[-1]
 
 
+@pytest.mark.slow
 def test_the_embedded_cluster_is_refused_in_one_line(file: Path) -> None:
     problem = "timers.py converts between API versions, which the embedded cluster cannot do"
     assert last_line(file, "run", "--local") == (1, f"error: {problem}: add --control-plane real")

@@ -81,6 +81,7 @@ def test_a_local_cluster_calls_the_webhooks_of_the_latest_version_of_the_file(fi
         configs.patch(config.key, empty)
 
 
+@pytest.mark.slow
 def test_a_replica_that_does_not_lead_serves_the_webhooks(
     file: Path, unreachable: str, issue: Callable[[str], tuple[Path, Path]]
 ) -> None:
@@ -101,6 +102,7 @@ def test_a_replica_that_does_not_lead_serves_the_webhooks(
             assert answer.status == 200
 
 
+@pytest.mark.slow
 def test_without_a_certificate_the_webhooks_must_be_turned_off_explicitly(file: Path, unreachable: str) -> None:
     done = subprocess.run([*RUN, unreachable, file], capture_output=True, text=True, check=False)
     assert done.returncode == 1

@@ -60,6 +60,7 @@ def invalid_field(client: Client, example: Json) -> str:
     return ""
 
 
+@pytest.mark.slow
 def test_published_examples_get_the_verdict_of_a_real_server(client: Client) -> None:
     refused = [
         (example["kind"], example["metadata"].get("name"), field)

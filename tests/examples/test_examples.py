@@ -55,6 +55,7 @@ def test_the_work_queue_example_deduplicates_retries_and_drains() -> None:
     assert "drained: True; runs: {'apples': 1, 'bread': 1, 'cheese': 4}" in result.stdout
 
 
+@pytest.mark.slow
 def test_the_pod_watcher_example_prints_pods_until_they_run() -> None:
     with started("pod_watcher.py") as process:
         lines = read_until(process, ["-> Running on node-1"] * 3)

@@ -72,6 +72,7 @@ def test_an_error_names_the_line_without_quoting_it(text: str) -> None:
     assert "s3cret" not in "".join(traceback.format_exception(raised.value))
 
 
+@pytest.mark.slow
 @needs_kubectl
 def test_kubectl_accepts_and_refuses_the_same_values() -> None:
     read = read_with_kubectl("value:\n" + "".join(f"- a: {text}\n" for text in VALUES))

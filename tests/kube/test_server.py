@@ -101,6 +101,7 @@ def test_a_frozen_server_dies_with_the_test_process(tmp_path: Path) -> None:
     eventually(lambda: gone(parent.server))
 
 
+@pytest.mark.slow
 def test_a_forked_child_does_not_keep_the_server_alive(tmp_path: Path) -> None:
     parent = Parent(tmp_path, forks=True)
     try:

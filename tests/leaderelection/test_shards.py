@@ -180,6 +180,7 @@ FAULTS = ["pause", "partition", "slow drain", "stop", "start", "start plain", "s
 FAULTS += ["late write", "delete", "garble", "back up", "restore"]
 
 
+@pytest.mark.slow
 @settings(max_examples=50)
 @given(
     st.lists(st.tuples(st.sampled_from(FAULTS), st.sampled_from([0, 0.5, 2, 10])), min_size=12, max_size=25),

@@ -83,6 +83,7 @@ def kill(process: subprocess.Popen[str]) -> None:
     process.stdout.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("seed", "kills"),
     [(0, 2), pytest.param(1, 20, marks=pytest.mark.slow), pytest.param(2, 80, marks=pytest.mark.soak)],
@@ -224,6 +225,7 @@ def test_a_write_that_cannot_be_persisted_is_not_acknowledged(serve: Callable[..
     assert api.get(f"{MAPS}/a").status == 404
 
 
+@pytest.mark.slow
 def test_a_copy_of_the_file_of_a_killed_server_starts_too(tmp_path: Path) -> None:
     process, address = start(tmp_path / "state")
     with urllib3.PoolManager() as pool:

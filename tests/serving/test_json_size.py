@@ -11,6 +11,7 @@ ITEMS = ["{}", "[[[[]]]]", "1e9", '"ab"', '{"":{"":{"":0}}}', '{"name":"ab","val
 WIDE = [f'"{"a" * 200}{character}"' for character in ("€", "\N{ROCKET}", r"\uD83D\uDE80")]
 
 
+@pytest.mark.slow
 @pytest.mark.own_process
 def test_the_estimate_is_not_too_low_and_of_the_right_order() -> None:
     for item in ITEMS + WIDE:

@@ -53,6 +53,7 @@ def test_a_reserved_port_stays_taken_between_two_servers(reserved_port: int) -> 
         socket.create_server(address).close()
 
 
+@pytest.mark.slow
 def test_skips_of_other_processes_are_counted_by_missing_requirement_and_failures_are_listed(tmp_path: Path) -> None:
     (tmp_path / "test_it.py").write_text(SKIPPING)
     command = [sys.executable, "-m", "pytest", "-p", "tests.support.skips", "-n", "1", "--save-skipped=skipped"]

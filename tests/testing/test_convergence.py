@@ -111,6 +111,7 @@ def remembers_name(manager: Manager) -> None:
     operator(reconcile)(manager)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("function", [correct, correct_async])
 def test_a_correct_controller_passes_and_leaves_no_thread(
     function: Callable[..., Any], living_threads: Callable[[], list[str]]
@@ -159,6 +160,7 @@ def test_the_report_names_the_step_the_write_the_line_and_the_fault(function: Ca
     assert f"{line})\n    FAULT: the controller crashes after write 1\n" in text
 
 
+@pytest.mark.slow
 def test_a_reconcile_sees_its_acknowledged_writes_and_generated_names_do_not_differ() -> None:
     assert_converges(generates_name, STEPS, skip=["lost-response", "late-write", "old-leader:*"], rbac=False)
 
@@ -190,6 +192,7 @@ def test_apply_children_survives_rare_orders_of_events(manifests: list[Json], fa
     assert_converges(setup, [create, delete], objects=[second], replay=faults, rbac=False)
 
 
+@pytest.mark.slow
 def test_uids_times_and_random_values_cause_no_alarm() -> None:
     def reconcile(app: Json, context: Context) -> None:
         uid, now = app["metadata"]["uid"], datetime.now(UTC).isoformat()
@@ -212,6 +215,7 @@ def test_a_timedelta_moves_the_clock_and_fires_the_timers() -> None:
     assert_converges(operator(expires), steps, skip=only("crash"))
 
 
+@pytest.mark.slow
 def test_polling_converges_unless_it_writes() -> None:
     def stamps(app: Json, context: Context) -> Result:
         app.setdefault("status", {})["checked"] = time.time()
@@ -224,6 +228,7 @@ def test_polling_converges_unless_it_writes() -> None:
     assert_converges(operator(stamps), [create], quiet=60)
 
 
+@pytest.mark.slow
 def test_endless_retries_converge_only_with_a_temporary_error() -> None:
     def waits(app: Json, context: Context) -> None:
         raise TemporaryError("not yet")
@@ -232,6 +237,7 @@ def test_endless_retries_converge_only_with_a_temporary_error() -> None:
     assert "keeps failing for default/a with KeyError" in report(operator(lambda app, context: app["typo"]))
 
 
+@pytest.mark.slow
 def test_nothing_may_be_left_after_deletion() -> None:
     def leaks(app: Json, context: Context) -> None:
         context.client.resource(CONFIG).apply(config("a-settings"), field_manager="test")
@@ -248,6 +254,7 @@ def test_what_is_left_and_names_no_owner_may_be_shared() -> None:
         assert_converges(operator(patches_blindly), [create, delete], skip=only("down"))
 
 
+@pytest.mark.slow
 def test_an_outside_system_is_checked_like_the_cluster() -> None:
     buckets: set[str] = set()
 
@@ -268,6 +275,7 @@ def test_the_invariant_is_checked_between_the_writes_of_a_reconcile() -> None:
     assert "the invariant does not hold" in report(operator(correct), [create], invariant=never_one)
 
 
+@pytest.mark.slow
 def test_a_step_that_responds_to_the_controller_does_not_overtake_it() -> None:
     def approve(client: Client) -> None:
         client.resource(CONFIG).patch("default/a-0", {"data": {"approved": "yes"}})
@@ -333,6 +341,7 @@ def test_arguments_that_would_check_nothing_are_refused(options: Json, message: 
         assert_converges(**arguments)
 
 
+@pytest.mark.slow
 def test_a_deleted_namespace_goes_away_with_its_content() -> None:
     kind = ("v1", "Namespace")
 

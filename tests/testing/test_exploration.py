@@ -33,6 +33,8 @@ from pysedna.controller import (
 from pysedna.testing import ConvergenceWarning, Coverage, assert_converges
 from pysedna.testing.convergence.scenario import FAULTS
 
+pytestmark = pytest.mark.slow
+
 CONFIG_MAP = ("v1", "ConfigMap")
 STATEFUL_SET, CERTIFICATE = ("apps/v1", "StatefulSet"), ("cert-manager.io/v1", "Certificate")
 Setup = Callable[[Manager], object]

@@ -264,6 +264,7 @@ def _tree(fields: Iterable[Path]) -> Fields:
     return tree
 
 
+@pytest.mark.slow
 @given(sets, sets)
 def test_trees_of_fields_are_combined_like_sets(some: frozenset[Path], others: frozenset[Path]) -> None:
     assert set(paths(_tree(some))) == some

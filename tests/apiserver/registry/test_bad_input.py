@@ -108,6 +108,7 @@ def attempt(write: Any) -> None:
     assert failure.message
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("plural", OBJECTS)
 @settings(max_examples=30)
 @given(data=st.data())

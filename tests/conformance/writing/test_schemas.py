@@ -390,6 +390,7 @@ PATTERNS = [  # with a value that matches, and one that does not
 ]
 
 
+@pytest.mark.slow
 def test_patterns_are_re2(api: RawClient, define: Define, widget: Make) -> None:
     fields = {f"f{index}": row for index, row in enumerate(PATTERNS)}
     widgets = define(_object(**{name: {**STRING, "pattern": row[0]} for name, row in fields.items()}))

@@ -462,6 +462,7 @@ class Cluster(RuleBasedStateMachine):
         return response
 
 
+@pytest.mark.slow
 @pytest.mark.hypothesis
 def test_no_order_of_events_loses_a_child_or_a_status() -> None:
     run_state_machine_as_test(Cluster, settings=settings(max_examples=EXAMPLES, stateful_step_count=20))

@@ -33,6 +33,7 @@ def test_any_number_of_children_are_slowed_down_until_they_are_gone() -> None:
     assert [each for each in children if fights.delay(OWNER, each, write)] == children[:1]
 
 
+@pytest.mark.slow
 def test_any_number_of_refused_writes_wait_until_their_children_are_gone() -> None:
     def refuse() -> None:
         raise TemporaryError("no")

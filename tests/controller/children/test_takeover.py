@@ -124,6 +124,7 @@ def elsewhere(cluster: Cluster, namespace: str) -> Iterator[Site]:
     namespaces.delete(name)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("managed_fields", [False, True])
 @pytest.mark.parametrize("in_place", [False, True])
 def test_a_restored_owner_takes_back_its_children_and_nothing_restarts(

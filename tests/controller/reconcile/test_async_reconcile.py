@@ -135,6 +135,7 @@ def test_a_run_is_cancelled_when_the_manager_stops_and_may_clean_up(
     assert "maps-event-loop" not in living_threads()
 
 
+@pytest.mark.slow
 def test_a_manager_stops_while_a_run_waits_for_an_object_without_a_limit(run: RunManager) -> None:
     begun = threading.Event()
 

@@ -408,6 +408,7 @@ DAMAGE = {
 }  # fmt: skip
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", DAMAGE.values(), ids=DAMAGE)
 def test_random_sessions_detect_an_injected_bug(damage, monkeypatch):
     monkeypatch.setattr(Session, "patience", 150)

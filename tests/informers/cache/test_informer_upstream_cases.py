@@ -137,6 +137,7 @@ def test_a_resync_that_fails_is_counted_and_ends_nothing():
     assert reflector.status().sink_errors == 2
 
 
+@pytest.mark.slow
 @pytest.mark.own_process
 def test_a_listed_object_does_not_keep_the_response_body_in_memory():
     """TestReflectorListExtract."""

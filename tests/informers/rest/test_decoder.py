@@ -149,6 +149,7 @@ def test_invalid_utf8_raises_when_the_field_is_first_read():
             obj["data"]
 
 
+@pytest.mark.slow
 @pytest.mark.own_process
 def test_an_object_takes_little_more_memory_than_its_json():
     for field in ("spec", "unusual"):

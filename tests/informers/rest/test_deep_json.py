@@ -92,6 +92,7 @@ def test_a_single_object_that_is_nested_too_deeply_is_malformed():
         ObjectDecoder("v1", "Pod").object(DEEP)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("depths", [range(sys.getrecursionlimit() - 100, sys.getrecursionlimit()), [200_000]], ids=len)
 def test_managed_fields_that_are_dropped_anyway_cannot_hide_an_object(depths):
     decoder = ObjectDecoder("v1", "Pod")

@@ -52,6 +52,7 @@ def check(found: Sequence[Object], expected: Sequence[Object]) -> None:
     assert [parts(obj) for obj in found] == [parts(obj) for obj in expected]
 
 
+@pytest.mark.slow
 @settings(max_examples=40)
 @given(st.lists(objects, max_size=4), st.booleans(), st.booleans(), st.sampled_from([None, 1]))
 def test_the_fast_decoder_agrees_with_the_slow_path_on_pages_and_events(objs, managed_fields, partial, indent):

@@ -22,6 +22,7 @@ def kubectl(own_pods: Pods, tmp_path: Path) -> Kubectl:
     return Kubectl(own_pods.kubeconfig, tmp_path, own_pods.namespace)
 
 
+@pytest.mark.slow
 def test_logs_can_be_followed_shortened_and_stamped(own_pods: Pods, kubectl: Kubectl) -> None:
     own_pods.create("p", "for i in 1 2 3; do echo $i; sleep 0.2; done")
     own_pods.wait("p", lambda status: status.get("phase") in ("Running", "Succeeded"))

@@ -55,6 +55,7 @@ def test_the_last_saved_state_is_loaded(path: Path) -> None:
     assert sorted(file.name for file in path.parent.iterdir()) == ["state", "state.lock"]
 
 
+@pytest.mark.slow
 def test_a_file_that_was_cut_or_changed_at_any_byte_is_kept_aside_and_reported(path: Path) -> None:
     whole = path.read_bytes()
     cut = [whole[:length] for length in range(len(whole))]

@@ -85,6 +85,7 @@ def test_the_nodes_of_a_stopped_demo_stay_until_its_pods_are_gone(control_plane:
     assert traces(control_plane.client) == before
 
 
+@pytest.mark.slow
 def test_a_cluster_without_nodes_gives_an_error_with_advice() -> None:
     with LocalCluster(nodes=()) as empty:
         with start("--kubeconfig", empty.kubeconfig) as demo:

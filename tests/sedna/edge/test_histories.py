@@ -6,6 +6,7 @@ import json
 from collections.abc import Callable
 from typing import Any
 
+import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
@@ -141,6 +142,7 @@ LOST_DELETE = [
 ]
 
 
+@pytest.mark.slow
 @settings(max_examples=200)
 @example(LOST_DELETE)
 @given(st.lists(events, max_size=20))

@@ -106,6 +106,7 @@ def test_a_better_model_is_deployed_by_a_new_inference_pod(learning_scene: NewSc
     assert model["status"]["metrics"] == [{"key": "precision", "value": "[0.9]"}]
 
 
+@pytest.mark.slow
 def test_a_model_gets_its_metrics_although_the_clock_of_the_api_server_is_ahead(learning_scene: NewScene) -> None:
     scene = learning_scene()
     scene.cluster.time += 86400
@@ -203,6 +204,7 @@ def test_the_evaluation_has_its_samples_after_the_node_was_restarted(learning_sc
     scene.until(lambda: scene.state() == "Eval/Ready", 60)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("at", ["Train/Waiting", "Train/Running", "Eval/Waiting", "Eval/Running", "Deploy/Waiting"])
 def test_another_manager_continues_the_round(learning_scene: NewScene, at: str) -> None:
     scene = running(learning_scene())
@@ -246,6 +248,7 @@ def test_a_failed_worker_starts_the_round_again_after_a_pause(learning_scene: Ne
     scene.until(lambda: scene.rounds() == 1, 120)
 
 
+@pytest.mark.slow
 def test_an_edit_starts_the_round_again(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.until(lambda: scene.state() == "Eval/Running")
@@ -254,6 +257,7 @@ def test_an_edit_starts_the_round_again(learning_scene: NewScene) -> None:
     scene.until(lambda: scene.rounds() == 1)
 
 
+@pytest.mark.slow
 def test_all_samples_are_new_when_the_dataset_moves_to_another_node(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.nodes["edge-1"].samples["/data/d.txt"] = 8
@@ -419,6 +423,7 @@ def test_results_that_a_local_controller_cannot_compare_fail(learning_scene: New
     assert said in scene.conditions()[-1]["message"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", ["samples", "template"])
 def test_unusable_results_stop_the_retries_until_samples_or_template_change(
     learning_scene: NewScene, change: str
@@ -456,6 +461,7 @@ def test_a_node_that_does_not_answer_fails_the_stage(learning_scene: NewScene) -
     assert scene.reason() == "NoAnswer"
 
 
+@pytest.mark.slow
 def test_a_dataset_may_be_deleted_just_before_it_is_sent_to_its_node(
     learning_scene: NewScene, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -10,6 +10,8 @@ from pysedna.sedna.edge import Key
 from tests.sedna.jobs import make, world
 from tests.sedna.jobs.learning_scene import URL, LearningScene, NewScene
 
+pytestmark = pytest.mark.slow
+
 INCREMENTAL, LIFELONG = "IncrementalLearningJob", "LifelongLearningJob"
 BASE = {INCREMENTAL: "BASE_MODEL_URL", LIFELONG: "CLOUD_KB_INDEX"}
 FIRST_MODEL, INITIAL_MODEL = "/home/data/output/train/1/model.pb", "/home/data/models/initial.pb"
@@ -204,7 +206,6 @@ def test_a_node_keeps_the_job_while_its_worker_runs_although_the_keys_are_rotate
     reach(scene, "Eval/Ready", 50)
 
 
-@pytest.mark.slow
 def test_a_result_counts_although_the_keys_were_rotated_while_its_node_was_away(learning_scene: NewScene) -> None:
     scene = learning_scene()
     scene.start_in_store()
@@ -215,7 +216,6 @@ def test_a_result_counts_although_the_keys_were_rotated_while_its_node_was_away(
     reach(scene, "Eval/Ready", 50)
 
 
-@pytest.mark.slow
 def test_a_hot_update_uses_keys_that_were_rotated_between_two_managers(learning_scene: NewScene) -> None:
     scene, spec = learning_scene(), make.spec_of(INCREMENTAL)["deploySpec"]
     spec["template"]["spec"]["nodeName"] = "edge-1"
@@ -250,7 +250,6 @@ def test_lifelong_inference_moves_to_a_new_output_directory_with_the_next_deploy
     assert scene.environment("a-inference-0")["MODEL_URLS"] == "/home/data/new/deploy/index.pkl"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "edit", "secret"),
     [

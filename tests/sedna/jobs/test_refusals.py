@@ -177,6 +177,7 @@ def test_a_single_server_failure_is_not_reported(scene: FederatedScene) -> None:
     assert warnings(scene) == []
 
 
+@pytest.mark.slow
 def test_a_message_that_is_too_long_for_the_status_is_shortened_and_reported_once(scene: FederatedScene) -> None:
     Refusing(scene, world.POD, lambda message: InvalidError(f"{message}: {'quoted spec ' * 3000}"))
     scene.job()
@@ -186,6 +187,7 @@ def test_a_message_that_is_too_long_for_the_status_is_shortened_and_reported_onc
     assert len(warnings(scene)) == 1
 
 
+@pytest.mark.slow
 def test_workers_whose_labels_a_webhook_removes_are_replaced_with_backoff(scene: FederatedScene) -> None:
     label = "federatedlearningjob.sedna.io/spec-hash"
     scene.manager.client.admit = lambda manifest: manifest["metadata"]["labels"].pop(label, None)
@@ -199,6 +201,7 @@ def test_workers_whose_labels_a_webhook_removes_are_replaced_with_backoff(scene:
     assert scene.condition("Pending")["status"] == "False"
 
 
+@pytest.mark.slow
 def test_a_status_that_the_server_refuses_is_written_with_backoff(scene: FederatedScene) -> None:
     refusing = Refusing(scene, world.FL, ForbiddenError, "patch")
     scene.job()

@@ -281,6 +281,7 @@ def inherit(scene: Any, second_round: list[dict[str, str]], **spec: Any) -> Upst
     return upstream
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "state"),
     [*((INCREMENTAL, state) for state in ROUND), *((LIFELONG, ROUND[index]) for index in (0, 3, 11))],
