@@ -109,7 +109,7 @@ class ScoreAdjuster:
             self._apply([each for each in self.containers if self._values.get(each) != before.get(each)], urgent=True)
 
     def on_entered(self, cgroups: Collection[str]) -> None:
-        """Give their container's value to processes that the runtime has added, for `kubectl exec` or a probe.
+        """Give their container's value to processes that the runtime has moved into it, see `qrm.oom.starts`.
 
         :param cgroups: the paths of the containers' cgroups
         :raises QrmError: as `sync`

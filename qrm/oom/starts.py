@@ -3,8 +3,9 @@
 inotify reports that the runtime has created a cgroup inside that of a pod. The watcher then checks this cgroup every
 10 ms until it has the container's first process, which the runtime still has to set up before it starts the program.
 
-inotify also reports that the runtime has added a process to a running container, for `kubectl exec` or a probe. It sets
-the `oom_score_adj` of that process a moment later, so `entered` names the container several times.
+For `kubectl exec` or a probe, runc 1.4 and newer use CLONE_INTO_CGROUP on cgroup v2. That causes no event, so the
+process waits for the next sync. Otherwise the runtime writes to `cgroup.procs`, which inotify reports. It may set the
+`oom_score_adj` of that process a moment later, so `entered` names the container several times.
 """
 
 from __future__ import annotations
@@ -85,7 +86,7 @@ class StartWatcher:
         return started != before
 
     def entered(self) -> set[str]:
-        """Return the cgroups of the containers that a process has entered lately. Call it after each `wait`."""
+        """Return the cgroups of the containers whose `cgroup.procs` was written lately. Call it after each `wait`."""
         now = time.monotonic()
         due = {path for path, times in self._due.items() if times[0] <= now}
         later = {path: [each for each in times if each > now] for path, times in self._due.items()}

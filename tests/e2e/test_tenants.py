@@ -37,6 +37,7 @@ def test_pods_with_decoy_processes_many_processes_or_sandboxes_are_killed_in_pri
 
 @pytest.mark.parametrize("way", ["exec", "probe"])
 def test_a_process_that_the_runtime_adds_to_a_container_has_its_priority(node: Node, hogs: Hogs, way: str) -> None:
+    """The guest's runc is older than 1.4. With a newer one, the process would have its priority up to 5 s later."""
     node.reserve(RESERVED, evict=False)
     install_agent(node)
     hogs.start(Hog("batch", -80, mib=10))
