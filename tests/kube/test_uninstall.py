@@ -50,13 +50,13 @@ def setup(manager):
 class Operator(ExitStack):
     """An operator for one namespace. A process stands in for its pod; `close` ends it."""
 
-    def __init__(self, plane: ControlPlane, namespace: str, folder: Path) -> None:
+    def __init__(self, plane: ControlPlane, namespace: str, folder: Path, program: str = CONTROLLER) -> None:
         super().__init__()
         self.plane, self.namespace, self.folder = plane, namespace, folder
         self.name, self.group = f"op-{namespace}", f"{namespace}.example.com"
         self.kubectl = Kubectl(plane.kubeconfig, folder, namespace)
         self.options = ["controller.py", f"--name={self.name}", f"--namespace={namespace}"]
-        (folder / "controller.py").write_text(CONTROLLER.replace("GROUP", self.group))
+        (folder / "controller.py").write_text(program.replace("GROUP", self.group))
         self.printed = subprocess.check_output([*PYSEDNA, "manifests", *self.options], cwd=folder, text=True)
 
     def start(self) -> None:

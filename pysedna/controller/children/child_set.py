@@ -106,7 +106,7 @@ class ChildSet:
             # Forget the completed Jobs that are no longer desired, so that they run if they are desired again.
             if not self._has_waiting_stage:
                 keys = {str(child.key) for child in self.outcomes if child[:2] == jobs.JOB}
-                self._record({key: run for key, run in jobs.record(self.owner).items() if key in keys})
+                self.record_jobs({key: run for key, run in jobs.record(self.owner).items() if key in keys})
 
     def _failed_deletions(self) -> list[FailedWrite]:
         """Return the failed deletions of earlier reconciles. This one prunes only after the function has returned."""
@@ -304,7 +304,7 @@ class ChildSet:
     def _record_completed(self, stage: Sequence[Desired]) -> None:
         stored = [(child, obj) for child in stage if (obj := self.outcomes[child.id].stored) is not None]
         if runs := {str(obj.key): run for child, obj in stored if (run := plan.new_run(self.owner, child, obj))}:
-            self._record({**jobs.record(self.owner), **runs})
+            self.record_jobs({**jobs.record(self.owner), **runs})
 
     def _record_secrets(self) -> None:
         outcomes = [*self.outcomes.values()]
@@ -314,7 +314,7 @@ class ChildSet:
         value = secrets.record(self.owner, outcomes, is_complete=self.is_complete)
         self.writer.annotate_owner(secrets.annotation(self.owner), value)
 
-    def _record(self, runs: dict[str, jobs.Run]) -> None:
+    def record_jobs(self, runs: dict[str, jobs.Run]) -> None:
         if runs != jobs.record(self.owner):
             metadata = {"uid": self.owner.obj.uid, "annotations": {jobs.annotation(self.owner): jobs.encode(runs)}}
             self.writer.change_owner(lambda resource, owner: resource.patch(owner.key, {"metadata": metadata}))

@@ -89,7 +89,8 @@ class Pruner:
             return resource.patch(current.key, {"metadata": metadata})
 
         owner, children = self._writer.owner, [*self._children(applied).values()]
-        if self.policy is None and (self._writer.memory.unanswered or retention.to_finalize(owner, children)):
+        is_undecided = owner.is_deleted and self.policy is None
+        if is_undecided and (self._writer.memory.unanswered or retention.to_finalize(owner, children)):
             self._writer.change_owner(write, quietly=True)
 
     def is_orphaned(self, child: Stored) -> bool:
@@ -102,7 +103,10 @@ class Pruner:
         return propagation.ORPHAN in owner.obj.finalizers or not owner.is_referenced_by(child.obj)
 
     def finalize(self, applied: Collection[Outcome] = ()) -> None:
-        """Delete the children that the garbage collector does not know, or would delete in the wrong order."""
+        """Delete the children that the garbage collector does not know, or would delete in the wrong order.
+
+        If the owner has only opted out, the garbage collector does nothing. Then all children are pruned.
+        """
         owner, kinds = self._writer.owner, self._engine.kinds
         stored = self._children(applied)
         for child, kind in self._writer.memory.unanswered.items():
@@ -110,6 +114,9 @@ class Pruner:
                 stored[child] = Stored(obj, kinds[kind].owns)
         children = [*stored.values()]
         self._update_references(children)
+        if not owner.is_deleted:
+            self._delete(retention.prunable(owner, children, ())[0], children, "its owner has opted out")
+            return
         to_delete = retention.to_finalize(owner, children)
         if self.policy is None and (kept := sorted(child.id for child in to_delete if self.is_orphaned(child))):
             self._writer.warn(

@@ -189,7 +189,7 @@ def _reconcile(controller: Controller, obj: Object, attempt: Attempt, children: 
     handler = controller.reconciler
     attempt.seen_secrets.add(controller.kind, obj)
     if obj.deletion_timestamp is not None:
-        if not isinstance(handler, ObjectReconciler) or not handler.spec.finalizers.isdisjoint(obj.finalizers):
+        if not isinstance(handler, ObjectReconciler) or handler.spec.is_finalizing(obj):
             raise ControllerError("it is being deleted, and a dry run does not finalize")
     elif isinstance(handler, ObjectReconciler):
         if (run := handler.new_run(obj.key, attempt)) is not None:

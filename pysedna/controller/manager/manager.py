@@ -100,6 +100,7 @@ class WorkerOptions(TypedDict, total=False):
 class ReconcilerOptions(WorkerOptions, total=False):
     """The keywords of `Manager.reconciler` whose types do not depend on the kind."""
 
+    manages: Callable[[Object], bool] | None
     owns: Sequence[Kind | Owns]
     name: str | None
     adopt: Adopt
@@ -277,6 +278,7 @@ class Manager:
         reconcile: Callable[[Any, Context], ReconcileResult],
         *,
         finalize: Callable[[Any, Context], ReconcileResult] | None = None,
+        manages: Callable[[Object], bool] | None = None,
         owns: Sequence[Kind | Owns] = (),
         name: str | None = None,
         adopt: Adopt = False,
@@ -299,7 +301,10 @@ class Manager:
         :param kind: a model class; or (api_version, kind), for which the functions get dicts
         :param reconcile: brings the world into the state that the object asks for, see `Context.apply_children`
         :param finalize: called instead when the object is being deleted. A finalizer keeps the object until this has
-            returned without a ``requeue_after``. It may be called again, and also if `reconcile` has never succeeded
+            returned without a ``requeue_after``. It may be called again, and also if `reconcile` has never succeeded.
+            Every object of the kind gets the finalizer, unless you pass `manages`
+        :param manages: returns whether an object has opted in, judging by its labels or annotations. Others are left
+            alone. If one opts out, `finalize` is called, and its children are pruned. See docs/howto/opt-in.md
         :param owns: the kinds of the children, or `Owns`. Only the children of this controller are cached
         :param name: also names the field manager, the finalizer and the children's label, so keep it stable. By
             default the manager's name, the kind and its group, such as "shop.app.example.com"
@@ -328,7 +333,7 @@ class Manager:
         options["workers"] = _workers(options.get("workers"), function)
         paused = while_paused and reconcile_function(while_paused, "while_paused", "object")
         spec = ReconcilerSpec(
-            name, kind, function, cleanup, owned, adopt, former_finalizers, report_status, forget, paused
+            name, kind, function, cleanup, owned, adopt, former_finalizers, report_status, forget, paused, manages
         )
         with self._adding(name, watches, options):
             handler = ObjectReconciler(spec, own, cache_of=self._cache, clock=self._clock, verdicts=self._verdicts)

@@ -55,7 +55,7 @@ class ObjectEvents:
             self._delays.pop(obj.key, None)
         elif obj.deletion_timestamp is not None:
             self.deletions[obj.uid] = propagation.of_event(event) or self.deletions.get(obj.uid)
-            if event.reason is Reason.INITIAL and self._spec.finalize is not None:
+            if event.reason is Reason.INITIAL and self._spec.finalize is not None and self._spec.is_managed(obj):
                 self._warn_of_other_finalizers(obj)
 
     def should_reconcile(self, event: Event) -> bool:
@@ -63,7 +63,9 @@ class ObjectEvents:
         old, new = event.old, event.new
         if new is None:
             return True  # whatever the user's predicates say: the reconcile drops the object's record
-        if pause_changed(event):
+        if self._spec.is_finalizing(new) and (old is None or not self._spec.is_finalizing(old)):
+            return True  # if a predicate hid this event, our finalizer would stay forever
+        if pause_changed(event) or (old is not None and self._spec.is_managed(old) != self._spec.is_managed(new)):
             # Predicates that filter updates must not hide this one. Those that exclude the whole object still count.
             added = Event(EventType.ADD, None, new, event.reason)
             return new.key in self._reconciled or all(predicate(added) for predicate in self._predicates)

@@ -59,6 +59,12 @@ class ObjectReconciler:
         verdicts: Verdicts,
     ) -> None:
         self.spec, self.owns = spec, spec.owns
+        if spec.needs_finalizer and own.labels:
+            _log.warning(
+                "%s: an object that stops matching cache=CacheOptions(labels=%r) keeps its finalizer, so its deletion "
+                "hangs. To let objects opt in and out, check the label in manages= instead",
+                *(spec.name, str(own.labels)),
+            )
         self._cache = cache_of(own)
         self._paused_index = f"{_PAUSED}-{spec.name}"
         self._cache.informer.add_index(self._paused_index, lambda obj: [_PAUSED] if is_paused(obj) else [])
@@ -111,16 +117,19 @@ class ObjectReconciler:
                 self.spec.forget(key)
             return None
         record = self._records.get(key) or self._records.setdefault(key, Record(obj, self._clock))
+        is_finalizing = self.spec.is_finalizing(obj)
+        if is_finalizing and self._shared.engine.kinds.is_loading():
+            return _LOADING  # we could miss some children
         if obj.deletion_timestamp is not None:
-            if self.spec.finalizers.isdisjoint(obj.finalizers):
+            if not is_finalizing:
                 return None
             # The cache shows a deletion before its event is delivered, and only the event may tell us whether to orphan
-            # the children. Wait for it, and for the caches of the children, or we could miss some.
-            if obj.uid not in self._events.deletions or self._shared.engine.kinds.is_loading():
+            # the children. Wait for it.
+            if obj.uid not in self._events.deletions:
                 return _LOADING
         if is_paused(obj):
             return Run(self._shared, obj, record, attempt).pause(self._events.deletions.get(obj.uid))
-        if obj.deletion_timestamp is None:
+        if not is_finalizing:
             return Run(self._shared, obj, record, attempt).reconcile()
         return self._finalize(obj, record, attempt)
 
@@ -130,11 +139,15 @@ class ObjectReconciler:
         return None if obj is None else Run(self._shared, obj, Record(obj, self._clock), attempt)
 
     def _read(self, key: ObjectKey, attempt: Attempt) -> Object | None:
+        """Return the object. One that is not managed counts as gone, unless we still have to clean up after it."""
         cache = self._cache
-        obj = cache.informer.lister.get(key)
+        obj = self._if_ours(cache.informer.lister.get(key))
         if obj is not None and cache.options.is_partial:
             obj = get_live(attempt.client.resource(cache.kind), key)  # the function expects all of it
-        return obj
+        return self._if_ours(obj)
+
+    def _if_ours(self, obj: Object | None) -> Object | None:
+        return obj if obj is not None and (self.spec.is_managed(obj) or self.spec.is_finalizing(obj)) else None
 
     def _forget_unless(self, key: ObjectKey, current: Object | None) -> None:
         """Drop all that is remembered for `key`, unless it is about `current`."""

@@ -76,7 +76,7 @@ class Run:
         return result
 
     def finalize(self, seen: Policy | None) -> Result | None:
-        """Clean up after an object that is being deleted, and release it. `seen` is what its events have proved."""
+        """Clean up after an object that is being deleted or has opted out. `seen` is what its events have proved."""
         return self._reported(lambda: self._finalize(seen))
 
     def pause(self, seen: Policy | None) -> Result | None:
@@ -99,12 +99,16 @@ class Run:
 
     def preview(self) -> None:
         """Call the function and prune, without our finalizer and the status. The attempt must be a dry run."""
+        if not self._spec.is_managed(self._children.owner.obj):
+            raise ControllerError("it has opted out, and a dry run does not finalize")
         self._call_and_prune(self._spec.reconcile)
 
     def _reconcile(self) -> Result | None:
         self._update_finalizers()
         if self._children.owner.is_deleted:
             raise Cancelled("the object has been deleted")
+        if not self._spec.is_managed(self._children.owner.obj):
+            raise Cancelled("the object has opted out")
         result = self._call_and_prune(self._spec.reconcile)
         self._record.verdict = self._verdict_on_children()
         self._write_status(self._record.verdict)
@@ -128,10 +132,15 @@ class Run:
                 waiting = Readiness("InProgress", "it is paused, so the deletion waits")
             self._write_status(status.not_ready(self.pruner.waits_for, waiting))
             return self._with_delays(None)
-        if (change := self._change()).old != change.new:
+        stays = not self._children.owner.is_deleted
+        if stays:
+            self._children.record_jobs({})  # they run again if the object opts in again
+            self._write_status(status.OPTED_OUT)
+        elif (change := self._change()).old != change.new:
             self._write_status(None)
         self._set_finalizers(held=False)
-        return None
+        # An object that has opted out causes no deletion event. It needs one more reconcile, which forgets it.
+        return Result(requeue_after=0) if stays else None
 
     def _call_and_prune(self, function: Function) -> Result | None:
         try:
@@ -149,7 +158,7 @@ class Run:
         """Add our finalizer if there is something to finalize. It takes the place of the former ones."""
         owner, finalizer = self._children.owner.obj, self._shared.engine.finalizer
         has_former = any(name in owner.finalizers for name in self._spec.former_finalizers)
-        if has_former or (self._spec.finalize is not None and finalizer not in owner.finalizers):
+        if has_former or (self._spec.needs_finalizer and finalizer not in owner.finalizers):
             # Raise if the object cannot be decoded. We could not call `finalize` for it either, so our finalizer would
             # block its deletion forever.
             Subject(owner, self._spec.kind)
@@ -316,7 +325,7 @@ class Run:
             self._try(self._save_changes)
             return
         self._attempt.seen_secrets.add((obj.api_version, obj.kind), obj)
-        reason = status.RECONCILE_FAILED if obj.deletion_timestamp is None else status.FINALIZE_FAILED
+        reason = status.FINALIZE_FAILED if self._spec.is_finalizing(obj) else status.RECONCILE_FAILED
         message = self._redacted(str(error) if isinstance(error, ControllerError) else describe_exception(error))
         failure = Verdict(status.DECODE_FAILED if isinstance(error, UndecodableObject) else reason, message)
         self._attempt.recorder.event(obj, "Warning", *failure)

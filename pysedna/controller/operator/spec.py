@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
 
-from informers import ObjectKey
+from informers import Object, ObjectKey
 from informers.objects.models import Kind, kind_of
 from pysedna.controller.arguments import expect, expect_names
 from pysedna.controller.children import causes
@@ -51,6 +51,7 @@ class ReconcilerSpec:
     report_status: bool
     forget: Callable[[ObjectKey], None] | None = None
     while_paused: Function | None = None
+    manages: Callable[[Object], bool] | None = None
 
     def __post_init__(self) -> None:
         if not _NAME.fullmatch(self.name):
@@ -59,6 +60,7 @@ class ReconcilerSpec:
             )
         expect(self.adopt in (True, False, "controlled"), "adopt", 'True, False or "controlled"', self.adopt)
         expect(self.forget is None or callable(self.forget), "forget", "a function", self.forget)
+        expect(self.manages is None or callable(self.manages), "manages", "a function", self.manages)
         expect_names(self.former_finalizers, "former_finalizers")
 
     @cached_property
@@ -71,12 +73,28 @@ class ReconcilerSpec:
         """The finalizers that this reconciler removes."""
         return {finalizer_of(self.name), *self.former_finalizers}
 
+    @property
+    def needs_finalizer(self) -> bool:
+        """Whether every managed object gets our finalizer. After an opt-out, only that shows that it was managed."""
+        return self.finalize is not None or self.manages is not None
+
+    def is_managed(self, obj: Object) -> bool:
+        """Whether `obj` has opted in, or does not have to."""
+        return self.manages is None or bool(self.manages(obj))
+
+    def is_finalizing(self, obj: Object) -> bool:
+        """Whether `obj` waits for our cleanup, because it is being deleted or has opted out."""
+        if not self.is_managed(obj):
+            # A former finalizer does not count here: all operators that are built on kopf use the same one.
+            return finalizer_of(self.name) in obj.finalizers
+        return obj.deletion_timestamp is not None and not self.finalizers.isdisjoint(obj.finalizers)
+
     def permits(self, options: CacheOptions, resources: Resources) -> Iterator[Permit]:
         """Yield what the writes of the library need. `options` select the reconciled objects."""
         if is_custom(self.kind) and has_status(self.kind):
             yield for_selected(self.kind, options, ["patch"], "status" if resources.has_status(self.kind) else "")
         if (
-            self.finalize is not None
+            self.needs_finalizer
             or self.former_finalizers
             or any(self._is_noted(child, resources) for child in self.owns)
             or any(is_generated(child) or _is_handed_over(child) for child in self.owns)

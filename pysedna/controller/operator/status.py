@@ -41,7 +41,8 @@ class Verdict(NamedTuple):
 
 ALL_READY = Verdict(_CHILDREN_READY)
 NOT_APPLIED = Verdict(_NOT_APPLIED, "the operator is waiting, and has not applied all resources of this object")
-FINALIZING = Verdict(_FINALIZING, "the operator is cleaning up before this object is deleted")
+OPTED_OUT = Verdict(_NOT_APPLIED, "the operator no longer manages this object")
+FINALIZING = Verdict(_FINALIZING, "the operator is cleaning up after this object")
 ON_HOLD = Verdict(_PAUSED, f"nothing is checked or changed until the annotation {PAUSED} is removed")
 DELETION_ON_HOLD = Verdict(_PAUSED, f"the deletion waits until the annotation {PAUSED} is removed")
 

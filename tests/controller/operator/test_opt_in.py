@@ -1,0 +1,189 @@
+"""`manages`: which objects a reconciler acts on, and what happens to one that opts out."""
+
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+from informers import Object, ObjectKey
+from pysedna.controller import CacheOptions, Context, Manager, Result, generation_changed, label_selector
+from pysedna.testing import FakeClient
+from tests.controller.children.apps import APP, JOB, MAP, App, Json, child, condition, definition, job, naming
+from tests.controller.children.program import Programs
+
+OPT_IN, OPT_OUT = ({"metadata": {"labels": {"backup": value}}} for value in ("true", None))
+ROLE = ("rbac.authorization.k8s.io/v1", "ClusterRole")
+NAMESPACE = ("v1", "Namespace")
+
+
+def has_label(obj: Object) -> bool:
+    return "backup" in obj.labels
+
+
+@pytest.fixture
+def programs() -> Iterator[Programs]:
+    with Programs(FakeClient(kinds=[definition()])) as programs:
+        yield programs
+
+
+@pytest.fixture
+def app(programs: Programs) -> App:
+    return App(programs.client)
+
+
+@pytest.fixture
+def finalized() -> list[str]:
+    return []
+
+
+@pytest.fixture
+def options(finalized: list[str]) -> dict[str, Any]:
+    def finalize(obj: Json, context: Context) -> None:
+        finalized.append(obj["metadata"]["name"])
+
+    return {"name": "backup", "manages": has_label, "finalize": finalize}
+
+
+@pytest.mark.parametrize("metadata", [{}, {"annotations": {"pysedna.io/paused": "true"}}, {"finalizers": ["a.io/old"]}])
+def test_an_object_that_has_never_opted_in_gets_no_write(
+    programs: Programs, app: App, options: Json, finalized: list[str], metadata: Json
+) -> None:
+    before = app.edit(APP, {"metadata": metadata})
+    programs.start(APP, naming([child(MAP)]), owns=[MAP], former_finalizers=["a.io/old"], **options)
+    programs.settle()
+    assert app.get().resource_version == before.resource_version
+    app.client.resource(APP).delete(app.key)
+    programs.settle()
+    assert (app.get(MAP), finalized, [*programs.recorder.events]) == (None, [], [])
+
+
+@pytest.mark.parametrize(
+    "extra",
+    [{}, {"finalize": None}, {"predicates": [generation_changed]}, {"cache": CacheOptions(metadata_only=True)}],
+    ids=["plain", "no finalize", "predicate", "partial cache"],
+)
+def test_an_object_can_opt_in_and_out_again_and_again(
+    programs: Programs, app: App, options: Json, finalized: list[str], extra: Json
+) -> None:
+    reconcile, roles = naming([child(MAP), child(ROLE)]), app.client.resource(ROLE)
+    programs.start(APP, reconcile, owns=[MAP, ROLE], **options | extra)
+    programs.settle()
+    for _ in range(2):
+        app.edit(APP, OPT_IN)
+        programs.settle()
+        assert app.get().finalizers
+        assert app.get(MAP)
+        assert [*roles.list()]
+        assert condition(app.get())["status"] == "True"
+        app.edit(APP, OPT_OUT)
+        programs.settle()
+        assert not app.get().finalizers
+        assert not app.get(MAP)
+        assert not [*roles.list()]
+        assert condition(app.get())["status"] == "Unknown"
+    assert finalized == ([] if "finalize" in extra else ["a", "a"])
+
+
+@pytest.mark.parametrize("steps", [["opt out"], ["opt out", "delete"], ["delete", "opt out"]], ids=", ".join)
+def test_an_opt_out_while_the_operator_is_down_is_finalized_after_its_start(
+    programs: Programs, app: App, options: Json, finalized: list[str], steps: list[str]
+) -> None:
+    app.edit(APP, OPT_IN)
+    app.reconcile(naming([child(MAP), child(ROLE)]), MAP, ROLE, **options)
+    for step in steps:
+        if step == "delete":
+            app.client.resource(APP).delete(app.key)
+        else:
+            app.edit(APP, OPT_OUT)
+    programs.start(APP, naming([child(MAP), child(ROLE)]), owns=[MAP, ROLE], **options)
+    programs.settle()
+    assert (finalized, [*app.client.resource(ROLE).list()]) == (["a"], [])
+    assert app.get() is None if "delete" in steps else not app.get().finalizers
+
+
+def test_an_object_that_has_opted_out_is_forgotten(programs: Programs, app: App) -> None:
+    forgotten: list[ObjectKey] = []
+    app.edit(APP, OPT_IN)
+    programs.start(APP, lambda *_: None, manages=has_label, forget=forgotten.append)
+    programs.settle()
+    app.edit(APP, OPT_OUT)
+    programs.settle()
+    assert forgotten == [app.key]
+
+
+def test_a_deletion_during_the_cleanup_of_an_opt_out_ends(programs: Programs, app: App) -> None:
+    def finalize(obj: Json, context: Context) -> None:
+        app.client.resource(APP).delete(app.key)
+
+    app.edit(APP, OPT_IN)
+    programs.start(APP, naming([child(ROLE)]), owns=[ROLE], manages=has_label, finalize=finalize)
+    programs.settle()
+    app.edit(APP, OPT_OUT)
+    programs.settle()
+    assert (app.get(), [*app.client.resource(ROLE).list()]) == (None, [])
+
+
+def test_an_opt_out_keeps_the_finalizer_and_the_children_until_finalize_has_finished(app: App) -> None:
+    def fail(obj: Json, context: Context) -> None:
+        raise OSError("the service is down")
+
+    reconcile = naming([child(MAP)])
+    app.edit(APP, OPT_IN)
+    app.reconcile(reconcile, MAP, manages=has_label)
+    app.edit(APP, OPT_OUT)
+    with pytest.raises(OSError, match="down"):
+        app.reconcile(reconcile, MAP, manages=has_label, finalize=fail)
+    assert condition(app.get())["reason"] == "FinalizeFailed"
+    app.reconcile(reconcile, MAP, manages=has_label, finalize=lambda *_: Result(requeue_after=1))
+    assert app.get().finalizers
+    assert app.get(MAP)
+    app.reconcile(reconcile, MAP, manages=has_label, finalize=naming([child(MAP, "last")]))
+    assert not app.get().finalizers
+    assert not app.get(MAP)
+    assert not app.get(MAP, "last")
+
+
+def test_an_opt_out_keeps_data_and_forgets_completed_jobs(app: App) -> None:
+    reconcile = naming([child(NAMESPACE, "data"), job()])
+    app.edit(APP, OPT_IN)
+    app.reconcile(reconcile, NAMESPACE, JOB, manages=has_label)
+    app.edit(JOB, {"status": {"conditions": [{"type": "Complete", "status": "True"}]}}, subresource="status")
+    app.reconcile(reconcile, NAMESPACE, JOB, manages=has_label)
+    assert app.get().annotations
+    app.edit(APP, OPT_OUT)
+    app.reconcile(reconcile, NAMESPACE, JOB, manages=has_label)
+    assert not app.get().annotations
+    assert not app.get().finalizers
+    assert app.client.resource(NAMESPACE).get("data").deletion_timestamp is None
+
+
+def test_an_opt_out_that_the_cache_does_not_show_yet_gets_no_children(programs: Programs, app: App) -> None:
+    def manages(obj: Object) -> bool:
+        app.edit(APP, OPT_OUT)
+        return has_label(obj)
+
+    app.edit(APP, OPT_IN)
+    reconciled: list[Json] = []
+    programs.start(APP, lambda obj, _: reconciled.append(obj), manages=manages)
+    programs.settle()
+    assert not reconciled
+    assert not app.get().finalizers
+
+
+def test_a_predicate_does_not_hide_a_deletion_from_finalize(programs: Programs, app: App) -> None:
+    app.edit(APP, OPT_IN)
+    programs.start(APP, lambda *_: None, finalize=lambda *_: None, predicates=[label_selector("backup")])
+    programs.settle()
+    assert app.edit(APP, OPT_OUT).finalizers
+    app.client.resource(APP).delete(app.key)
+    programs.settle()
+    assert app.get() is None
+
+
+@pytest.mark.parametrize("finalize", [None, lambda *_: None])
+def test_a_label_selector_that_can_strand_a_finalizer_causes_a_warning(
+    caplog: pytest.LogCaptureFixture, finalize: Any
+) -> None:
+    manager = Manager(FakeClient(), name="example")
+    manager.reconciler(MAP, lambda *_: None, finalize=finalize, cache=CacheOptions(labels="backup"))
+    assert ("check the label in manages=" in caplog.text) == (finalize is not None)
