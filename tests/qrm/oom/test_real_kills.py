@@ -1,4 +1,4 @@
-"""Real kills for lack of memory, in a cgroup with a limit of its own. `python -m qrm.demo.trials` runs more of them."""
+"""Real kills for lack of memory, in a cgroup with a limit of its own. `python -m tests.qrm.oom.trials` runs more."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import pytest
 
 from qrm import QrmError
 from qrm.demo.sandbox import MIB, Sandbox
-from qrm.demo.trials import Trial, trial
+from tests.qrm.oom.trials import Trial, trial
 
 
 @pytest.mark.slow

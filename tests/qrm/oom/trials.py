@@ -1,7 +1,7 @@
 """Random trials with real kills, which show whether the kernel of this machine follows the priorities.
 
-`python -m qrm.demo.trials` needs root. Four programs with random sizes and priorities share a memory limit, and one of
-them grows until it is killed itself.
+`python -m tests.qrm.oom.trials` needs root. Four programs with random sizes and priorities share a memory limit, and
+one of them grows until it is killed itself.
 """
 
 from __future__ import annotations
@@ -16,8 +16,6 @@ from dataclasses import dataclass
 from qrm.demo.sandbox import MIB, Sandbox
 from qrm.errors import QrmError
 from qrm.oom.score_adj import ScoreAdjuster
-
-__all__ = ["Trial", "trial"]
 
 _LIMIT = 160
 _GROWTH = 250.0
@@ -87,7 +85,7 @@ def _high_priority() -> Iterator[None]:
 
 def main() -> int:
     """Run trials, and print those that were not in order. Returns 0 if at most one of 40 was not."""
-    parser = argparse.ArgumentParser(prog="python -m qrm.demo.trials", description=__doc__.partition("\n")[0])
+    parser = argparse.ArgumentParser(prog="python -m tests.qrm.oom.trials", description=__doc__.partition("\n")[0])
     parser.add_argument("--trials", type=int, default=40)
     parser.add_argument("--seed", type=int, default=0, help="the number of the first trial")
     parser.add_argument("--native", action="store_true", help="ignore the priorities, to compare")
