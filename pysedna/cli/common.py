@@ -150,6 +150,11 @@ def stop_signal() -> Iterator[Callable[[], None]]:
         signal.pthread_sigmask(signal.SIG_UNBLOCK, STOP_SIGNALS)
 
 
+def interrupt_on_sigterm() -> None:
+    """Let SIGTERM raise KeyboardInterrupt, so that a command cleans up as it does after Ctrl-C."""
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+
+
 def print_yaml(documents: Iterable[object]) -> None:
     """Print objects as YAML documents, for `kubectl apply -f -`."""
     from informers import yaml

@@ -6,6 +6,7 @@ from pysedna.cli.common import (
     ControlPlaneName,
     control_plane_errors,
     control_plane_option,
+    interrupt_on_sigterm,
     one_line_errors,
     require_linux,
     seconds,
@@ -52,6 +53,7 @@ def command(
         from rich.console import Console
 
         from pysedna.sedna.demo import DemoOptions, run_demo
+    interrupt_on_sigterm()
     with one_line_errors(), control_plane_errors():
         options = DemoOptions(kubeconfig, context, simulate_nodes, step_timeout, control_plane)
         code = run_demo(options, Console())

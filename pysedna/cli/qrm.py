@@ -15,6 +15,7 @@ from pysedna.cli.common import (
     address,
     connect,
     connection_options,
+    interrupt_on_sigterm,
     log_level_option,
     one_line_errors,
     require_linux,
@@ -305,4 +306,5 @@ def _run_demo() -> int:
         from rich.console import Console
 
         from qrm.demo import run
+    interrupt_on_sigterm()
     return run(Console())

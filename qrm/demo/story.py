@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import contextlib
 import math
-import signal
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from types import FrameType
 
 from rich.console import Console
 
@@ -72,20 +69,18 @@ _DAYS = (
 def run(console: Console, *, seconds: float = 20.0) -> int:
     """Run the demo, and check the outcome of each step. Returns the exit code: 0 if it does, otherwise 1.
 
-    It needs Linux and root, and changes nothing outside a cgroup of its own. Call it in the main thread: SIGTERM and
-    Ctrl-C end it with KeyboardInterrupt, after cleaning up.
+    It needs Linux and root, and changes nothing outside a cgroup of its own. The cgroup is removed however it ends.
 
     :param seconds: how long it takes, about
     """
     console.print("\nWho is killed when memory runs out?\n", style="bold", highlight=False)
-    with _sigterm_as_interrupt():
-        for day in _DAYS:
-            try:
-                _play(day, console, seconds / len(_DAYS))
-            except QrmError as error:
-                console.print(f"The demo failed: {error}", style="red", markup=False, highlight=False, soft_wrap=True)
-                return 1
-            console.print()
+    for day in _DAYS:
+        try:
+            _play(day, console, seconds / len(_DAYS))
+        except QrmError as error:
+            console.print(f"The demo failed: {error}", style="red", markup=False, highlight=False, soft_wrap=True)
+            return 1
+        console.print()
     console.print(f"{_BACKEND}\n", highlight=False)
     console.print("On Kubernetes, annotations give a pod its priority, such as that of the backup:\n", highlight=False)
     console.print("metadata:\n  annotations:", style="cyan", highlight=False)
@@ -141,15 +136,3 @@ def _rows(day: _Day, box: Sandbox, killed: Sequence[str]) -> list[Row]:
         )
         for name, (priority, _) in _PROGRAMS.items()
     ]
-
-
-@contextlib.contextmanager
-def _sigterm_as_interrupt() -> Iterator[None]:
-    def interrupt(_number: int, _frame: FrameType | None) -> None:
-        raise KeyboardInterrupt
-
-    before = signal.signal(signal.SIGTERM, interrupt)
-    try:
-        yield
-    finally:
-        signal.signal(signal.SIGTERM, before)

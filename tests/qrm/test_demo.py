@@ -63,9 +63,9 @@ def test_a_user_without_privileges_gets_instructions(
 @pytest.mark.usefixtures("_needs_a_memory_limit")
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
 def test_nothing_is_left_behind(number: signal.Signals) -> None:
-    code = "from rich.console import Console; from qrm.demo import run; run(Console())"
+    command = [sys.executable, "-m", "pysedna", "qrm", "--demo"]
     memory = Path(hierarchies(Path("/proc/self/mounts").read_text()).memory)
-    with subprocess.Popen([sys.executable, "-c", code], stdout=subprocess.PIPE, stderr=subprocess.PIPE) as demo:
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as demo:
         assert demo.stdout
         while b"Four programs" not in demo.stdout.readline():
             assert demo.poll() is None

@@ -7,14 +7,12 @@ custom resource definitions there; it removes them at the end, also after a fail
 import contextlib
 import logging
 import secrets
-import signal
 import tempfile
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from queue import SimpleQueue
-from types import FrameType
 from typing import Literal, TypeVar, cast
 
 from rich.console import Console
@@ -68,7 +66,7 @@ def run_demo(options: DemoOptions, console: Console, *, steps: Sequence[Step] | 
     """Run `steps`, by default all that the cluster allows, and print a table of the results.
 
     Returns the exit code: 0 if all steps passed, otherwise 1.
-    Call it in the main thread: SIGTERM and Ctrl-C end it with KeyboardInterrupt, after cleaning up.
+    Call it in the main thread: Ctrl-C ends it with KeyboardInterrupt, after cleaning up.
     """
     if steps is None:
         steps = [*learning.STEPS, *STEPS] if options.kubeconfig is None else STEPS
@@ -77,7 +75,6 @@ def run_demo(options: DemoOptions, console: Console, *, steps: Sequence[Step] | 
     outcomes: list[Outcome] = []
     view = make_view(console, lambda: clock.now() - began, [step.title for step in steps])
     with (
-        _sigterm_as_interrupt(),
         tempfile.TemporaryDirectory(prefix="pysedna-demo-") as directory,
         _logs_to(Path(directory) / "cluster.log"),
     ):
@@ -272,15 +269,3 @@ def _logs_to(path: Path) -> Iterator[None]:
     finally:
         root.removeHandler(handler)
         handler.close()
-
-
-@contextlib.contextmanager
-def _sigterm_as_interrupt() -> Iterator[None]:
-    def interrupt(number: int, frame: FrameType | None) -> None:
-        raise KeyboardInterrupt
-
-    before = signal.signal(signal.SIGTERM, interrupt)
-    try:
-        yield
-    finally:
-        signal.signal(signal.SIGTERM, before)
