@@ -87,8 +87,8 @@ def connection_options(command: F) -> F:
     return command
 
 
-def namespace_option(of: str) -> Callable[[F], F]:
-    """Add `--namespace`, which can be repeated, to a command that manages `of`."""
+def namespace_option(action: str) -> Callable[[F], F]:
+    """Add `--namespace`, which can be repeated, to a command. `action` starts the help text."""
     return click.option(
         "-n",
         "--namespace",
@@ -96,7 +96,18 @@ def namespace_option(of: str) -> Callable[[F], F]:
         metavar="NAME",
         multiple=True,
         callback=namespace,
-        help=f"Manage only {of} in this namespace; can be repeated. Default: all namespaces.",
+        help=f"{action} in this namespace; can be repeated. Default: all namespaces.",
+    )
+
+
+def http_option(default: str) -> Callable[[F], F]:
+    """Add `--http`, the address of the health checks and metrics, to a command."""
+    return click.option(
+        "--http",
+        default=default,
+        metavar="HOST:PORT",
+        callback=address,
+        help="Address to serve /healthz, /readyz and /metrics on; port 0 picks a free one, '' disables them.",
     )
 
 

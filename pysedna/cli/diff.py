@@ -63,7 +63,7 @@ class DiffOptions:
 @click.argument("controller", callback=file_or_module)
 @click.argument("objects", nargs=-1, metavar="[KIND/NAME]...")
 @click.option("--name", metavar="NAME", callback=subdomain, help="Name of the manager, as for `pysedna run`.")
-@namespace_option("objects")
+@namespace_option("Preview only objects")
 @click.option(
     "--allow-side-effects",
     is_flag=True,

@@ -15,10 +15,10 @@ import click
 from pysedna.cli.common import (
     LOG_FORMATS,
     F,
-    address,
     connect,
     connection_options,
     exit_at_once,
+    http_option,
     log_level_option,
     namespace,
     namespace_option,
@@ -46,7 +46,7 @@ def subdomain(context: click.Context, option: click.Parameter, value: str | None
 _OPTIONS = (
     config_option,
     connection_options,
-    namespace_option("objects"),
+    namespace_option("Manage only objects"),
     click.option(
         "--qps",
         type=click.FloatRange(0, min_open=True),
@@ -119,16 +119,9 @@ _OPTIONS = (
 
 def manager_options(*, http: str) -> Callable[[F], F]:
     """Add the options to a command, which passes their values to `ManagerOptions`. `http`: the default address."""
-    http_option = click.option(
-        "--http",
-        default=http,
-        metavar="HOST:PORT",
-        callback=address,
-        help="Address to serve /healthz, /readyz and /metrics on; port 0 picks a free one, '' disables them.",
-    )
 
     def add(command: F) -> F:
-        for option in reversed((*_OPTIONS, http_option)):
+        for option in reversed((*_OPTIONS, http_option(http))):
             command = option(command)
         return command
 

@@ -12,9 +12,9 @@ from click.core import ParameterSource
 from pysedna.cli.ceilings import ceiling_option
 from pysedna.cli.common import (
     Failure,
-    address,
     connect,
     connection_options,
+    http_option,
     interrupt_on_sigterm,
     log_level_option,
     one_line_errors,
@@ -117,13 +117,7 @@ _evict_below_option = click.option(
     metavar="DIRECTORY",
     help="Where the memory plugin keeps its state.",
 )
-@click.option(
-    "--http",
-    default="127.0.0.1:8080",
-    metavar="HOST:PORT",
-    callback=address,
-    help="Address to serve /healthz, /readyz and /metrics on; '' disables them.",
-)
+@http_option("127.0.0.1:8080")
 @log_level_option
 @click.pass_context
 def command(

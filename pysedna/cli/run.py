@@ -5,7 +5,7 @@ import logging
 import os
 import sys
 import threading
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
@@ -239,17 +239,12 @@ def _with_certificate(manager: "Manager", options: RunOptions) -> Iterator[int]:
 
 
 def _install(client: "Client", crds: Sequence[dict[str, Any]]) -> None:
-    from pysedna.controller import create_or_update
+    from pysedna.controller import create_or_update, readiness
 
     definitions = client.resource("apiextensions.k8s.io/v1", "CustomResourceDefinition")
     for definition in crds:
         installed, _ = create_or_update(definitions, definition, partial(dict.update, spec=definition["spec"]))
-        definitions.wait_until(installed.key, _is_established, _ESTABLISH_SECONDS)
-
-
-def _is_established(definition: Mapping[str, Any] | None) -> bool:
-    conditions = (definition or {}).get("status", {}).get("conditions") or ()
-    return any(condition["type"] == "Established" and condition["status"] == "True" for condition in conditions)
+        definitions.wait_until(installed.key, lambda crd: crd is not None and readiness(crd).ready, _ESTABLISH_SECONDS)
 
 
 def _start_fork_server() -> None:

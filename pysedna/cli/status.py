@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NoReturn
 
 import click
 
-from pysedna.cli.common import Failure, connect, connection_options, namespace, one_line_errors
+from pysedna.cli.common import Failure, connect, connection_options, namespace, namespace_option, one_line_errors
 
 if TYPE_CHECKING:
     from informers import Client
@@ -18,15 +18,7 @@ INTERVAL = 5.0
 
 @click.command("status", short_help="Say why jobs do not run, and what to do.")
 @connection_options
-@click.option(
-    "-n",
-    "--namespace",
-    "namespaces",
-    metavar="NAME",
-    multiple=True,
-    callback=namespace,
-    help="Check only jobs in this namespace; can be repeated. Default: all namespaces.",
-)
+@namespace_option("Check only jobs")
 @click.option(
     "--lease-namespace",
     show_default="pysedna-system, or else that of the context",

@@ -10,6 +10,7 @@ from pysedna.cli.ceilings import ceiling_option
 from pysedna.cli.common import (
     Failure,
     address,
+    http_option,
     log_level_option,
     one_line_errors,
     print_yaml,
@@ -38,13 +39,7 @@ _M_MMAP_THRESHOLD = -3  # see mallopt(3)
 @click.option(
     "--https", default=":8443", metavar="[HOST]:PORT", callback=address, help="Address to serve the webhook on."
 )
-@click.option(
-    "--http",
-    default="127.0.0.1:8080",
-    metavar="HOST:PORT",
-    callback=address,
-    help="Address to serve /healthz, /readyz and /metrics on; '' disables them.",
-)
+@http_option("127.0.0.1:8080")
 @click.option(
     "--print-config",
     is_flag=True,
