@@ -6,6 +6,7 @@ events, and the checks need every one.
 
 import logging
 import threading
+import time
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
@@ -13,8 +14,6 @@ from informers import Client, InformersError, Object, Resource, WatchStream
 from informers.errors import GoneError
 from pysedna.sedna.demo.errors import StepFailed
 from pysedna.sedna.demo.history import History, phase
-from workqueue import Clock
-from workqueue.clock import MonotonicClock
 
 T = TypeVar("T")
 log = logging.getLogger(__name__)
@@ -25,14 +24,11 @@ RETRY_SECONDS = 0.2
 class Recorder:
     """Records a `History` of `kinds` in `namespace` from `start` to `stop`. Thread-safe."""
 
-    def __init__(
-        self, client: Client, kinds: Sequence[tuple[str, str]], namespace: str, *, clock: Clock | None = None
-    ) -> None:
+    def __init__(self, client: Client, kinds: Sequence[tuple[str, str]], namespace: str) -> None:
         self._client = client
         self._kinds = kinds
         self._namespace = namespace
-        self._clock = clock or MonotonicClock()
-        self._started = self._clock.now()
+        self._started = time.monotonic()
         self._changed = threading.Condition()
         self._history = History()
         self._stop = threading.Event()
@@ -62,7 +58,7 @@ class Recorder:
 
     def seconds(self) -> float:
         """Return the seconds since this recorder was created."""
-        return self._clock.now() - self._started
+        return time.monotonic() - self._started
 
     def query(self, question: Callable[[History], T]) -> T:
         """Return `question(history)`, called with the lock held."""
@@ -74,15 +70,15 @@ class Recorder:
 
         Raises StepFailed after `timeout` seconds or `give_up`, with `what` and the existing pods in the message.
         """
-        deadline = self._clock.now() + timeout
+        deadline = time.monotonic() + timeout
         with self._changed:
             while not (answer := question(self._history)):
                 if self._given_up:
                     raise StepFailed(f"interrupted while waiting for {what}")
-                left = deadline - self._clock.now()
+                left = deadline - time.monotonic()
                 if left <= 0:
                     raise StepFailed(f"waited {timeout:g} s for {what}; found: {_summary(self._history)}")
-                self._clock.wait(self._changed, left)
+                self._changed.wait(left)
             return answer
 
     def give_up(self) -> None:

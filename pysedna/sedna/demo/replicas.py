@@ -6,7 +6,6 @@ crashes.
 
 import sys
 import threading
-from collections.abc import Sequence
 from pathlib import Path
 
 from informers import Client, Object, ObjectKey
@@ -14,6 +13,7 @@ from pysedna.sedna.demo.errors import StepFailed
 from pysedna.testing.control_plane.process import Server
 
 LEASE = "pysedna-manager"
+NAMES = ("manager-a", "manager-b")
 # Short, so that another replica takes over within seconds; the ratios are those of the defaults.
 LEASE_DURATION, RENEW_DEADLINE, RETRY_PERIOD = 5.0, 3.5, 0.7
 STOP_SECONDS = 5.0
@@ -21,7 +21,7 @@ RESTART_SECONDS = 1.0
 
 
 class Replicas:
-    """Two or more `pysedna manager` processes that share a Lease. Call `start` only once.
+    """Two `pysedna manager` processes that share a Lease. Call `start` only once.
 
     One that exits is started again, as in a Deployment: on a busy machine the leader may lose the Lease.
 
@@ -38,16 +38,13 @@ class Replicas:
         *,
         edge: str,
         context: str | None = None,
-        names: Sequence[str] = ("a", "b"),
     ) -> None:
         self._leases = client.resource("coordination.k8s.io/v1", "Lease")
         self._kubeconfig = kubeconfig
         self._edge = edge
         self._context = context
         self._key = ObjectKey(namespace, LEASE)
-        self._servers = {
-            f"manager-{name}": Server(f"manager-{name}", directory=directory, temporary=False) for name in names
-        }
+        self._servers = {name: Server(name, directory=directory, temporary=False) for name in NAMES}
         self._killed: set[str] = set()
         self._lock = threading.Lock()  # a replica is not killed and restarted at the same time
         self._stopping = threading.Event()
@@ -88,11 +85,6 @@ class Replicas:
         with self._lock:
             self._killed.add(identity)
             self._servers[identity].kill()
-
-    @property
-    def names(self) -> Sequence[str]:
-        """The identities of the replicas."""
-        return list(self._servers)
 
     def _restart_exited(self) -> None:
         while not self._stopping.wait(RESTART_SECONDS):

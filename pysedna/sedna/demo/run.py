@@ -9,6 +9,7 @@ import logging
 import secrets
 import tempfile
 import threading
+import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -26,13 +27,12 @@ from pysedna.sedna.demo.edge_node import EdgeNode
 from pysedna.sedna.demo.errors import DemoError, SetUpFailed, StepFailed
 from pysedna.sedna.demo.objects import API_VERSION, IMAGE
 from pysedna.sedna.demo.recorder import Recorder
-from pysedna.sedna.demo.replicas import Replicas
+from pysedna.sedna.demo.replicas import NAMES, Replicas
 from pysedna.sedna.demo.story import STEPS, Step, Story
 from pysedna.sedna.demo.view import Outcome, View, make_view, print_table
 from pysedna.testing import ServerStartError
 from pysedna.testing.control_plane.install import wait_until_served
 from pysedna.testing.control_plane.ports import free_ports
-from workqueue.clock import MonotonicClock
 
 T = TypeVar("T")
 
@@ -70,10 +70,9 @@ def run_demo(options: DemoOptions, console: Console, *, steps: Sequence[Step] | 
     """
     if steps is None:
         steps = [*learning.STEPS, *STEPS] if options.kubeconfig is None else STEPS
-    clock = MonotonicClock()
-    began = clock.now()
+    began = time.monotonic()
     outcomes: list[Outcome] = []
-    view = make_view(console, lambda: clock.now() - began, [step.title for step in steps])
+    view = make_view(console, lambda: time.monotonic() - began, [step.title for step in steps])
     with (
         tempfile.TemporaryDirectory(prefix="pysedna-demo-") as directory,
         _logs_to(Path(directory) / "cluster.log"),
@@ -90,7 +89,7 @@ def run_demo(options: DemoOptions, console: Console, *, steps: Sequence[Step] | 
             if outcomes:
                 print_table(console, outcomes)
         if len(outcomes) == len(steps) and all(outcome.passed for outcome in outcomes):
-            console.print(f"All {len(steps)} steps passed in {clock.now() - began:.1f} s.", highlight=False)
+            console.print(f"All {len(steps)} steps passed in {time.monotonic() - began:.1f} s.", highlight=False)
             return 0
         failed = f"Step {outcomes[-1].number} failed: {outcomes[-1].text}"
         console.print(failed, style="red", markup=False, highlight=False, soft_wrap=True)
@@ -174,7 +173,7 @@ def _set_up(options: DemoOptions, stack: contextlib.ExitStack, view: View, direc
     replicas.start()
     edge = EdgeNode(address, options.step_timeout)
     stack.callback(edge.stop)
-    view.note(f"managers: {', '.join(replicas.names)}; namespace: {namespace}")
+    view.note(f"managers: {', '.join(NAMES)}; namespace: {namespace}")
     sites = learning.prepare(directory / "cluster") if options.kubeconfig is None else None
     story = Story(client, namespace, nodes, recorder, replicas, edge, options.step_timeout, pin, view.note, sites)
     return story, replicas

@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any
 
 from informers import Client, ConflictError, NotFoundError, Object, ObjectKey, Resource
 from pysedna.sedna.demo import objects
@@ -21,6 +21,7 @@ from pysedna.sedna.demo.errors import StepFailed
 from pysedna.sedna.demo.history import History, is_running
 from pysedna.sedna.demo.objects import API_VERSION, JOB, SERVICE, environment
 from pysedna.sedna.demo.recorder import Recorder
+from pysedna.sedna.demo.replicas import Replicas
 from pysedna.sedna.edge import Key
 
 JOB_LABELS = {"federatedlearningjob.sedna.io/name": JOB}
@@ -33,16 +34,6 @@ IMPOSSIBLE_COUNT = 99
 NEW_DATASET, NEW_SAMPLES = "new-surface-defects", 500
 # The garbage collector discovers new kinds only every 30 s, and until then does not notice that their objects are gone.
 COLLECTION_SECONDS = 60.0
-
-
-class Managers(Protocol):
-    """What the steps use of the manager replicas."""
-
-    def kill(self, identity: str) -> None:
-        """Kill that replica without warning."""
-
-    def wait_for_other_holder(self, identity: str, timeout: float) -> str:
-        """Wait until another replica holds the Lease, and return its identity."""
 
 
 @dataclass(frozen=True)
@@ -65,7 +56,7 @@ class Story:
     namespace: str
     nodes: Sequence[str]
     recorder: Recorder
-    managers: Managers
+    managers: Replicas
     edge: EdgeNode
     timeout: float
     pin: bool

@@ -7,7 +7,7 @@ import threading
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from types import TracebackType
-from typing import Protocol, Self
+from typing import Self
 
 from rich.box import SIMPLE_HEAD
 from rich.console import Console, Group, RenderableType
@@ -32,30 +32,6 @@ class Outcome:
     text: str
     seconds: float
     passed: bool
-
-
-class View(Protocol):
-    """Displays the progress. Used as a context manager; the methods are called in order, on the thread of the steps."""
-
-    def __enter__(self) -> Self:
-        """Start to display."""
-
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
-        """Stop displaying."""
-
-    def note(self, text: str) -> None:
-        """Show a message."""
-
-    def begin_step(self, number: int, title: str) -> None:
-        """Show that a step has started."""
-
-    def end_step(self, outcome: Outcome) -> None:
-        """Show the result of a step."""
-
-    def show_pods(self, pods: Callable[[], Sequence[Object]]) -> None:
-        """Show the pods that `pods` returns from now on. `pods` may be called from any thread."""
 
 
 class PlainView:
@@ -150,6 +126,10 @@ class LiveView:
             else:
                 steps.add_row("", Text(f"{number}. {title}", style="dim"), "")
         return Group(steps, "", pod_table(pods()), "", Text("\n".join(notes), style="dim"))
+
+
+View = PlainView | LiveView
+"""Displays the progress. Used as a context manager; the methods are called in order, on the thread of the steps."""
 
 
 def pod_table(pods: Sequence[Object]) -> Table:
