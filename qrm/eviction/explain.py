@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 
 from qrm.eviction.policy import EvictionPolicy, Hold
 from qrm.eviction.ranking import PodInfo, kubelet_order, spared
+from qrm.oom.explain import table
 
 __all__ = ["explain_evictions"]
 
@@ -21,20 +22,11 @@ def explain_evictions(pods: Iterable[PodInfo], *, evict_below: int | None = None
     if not order:
         return "The kubelet can evict none of these pods."
     lines = ["When memory runs out slowly, the kubelet acts before Linux does. It evicts in this order:", ""]
-    lines += _table(order)
+    lines += table((str(info.pod), info.pod.priority, info.used, _reason(info)) for info in order)
     if critical := [str(info.pod) for info in pods if info.critical]:
         lines += ["", "Never evicted, because they are critical or static:", *(f"  {name}" for name in critical)]
     lines += ["", *_verdict(pods, order, evict_below)]
     return "\n".join(lines)
-
-
-def _table(order: Sequence[PodInfo]) -> list[str]:
-    rows = [(str(info.pod), str(info.pod.priority), f"{info.used >> 20} MiB", _reason(info)) for info in order]
-    names, priorities, sizes = (max(len(row[column]) for row in rows) for column in range(3))
-    return [
-        f"{number:>3}. {name:<{names}}  priority {priority:>{priorities}}  {size:>{sizes}}  {reason}"
-        for number, (name, priority, size, reason) in enumerate(rows, start=1)
-    ]
 
 
 def _reason(info: PodInfo) -> str:

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from informers.objects.quantity import parse_quantity
@@ -12,47 +11,11 @@ from qrm.oom.order import EXEMPT, Container, kubelet_score_adj, points
 from qrm.pods import Pod
 from qrm.qos import LAST
 
-__all__ = ["Explanation", "Place", "estimate_containers", "explain"]
+__all__ = ["estimate_containers", "explain", "table"]
 
 
-@dataclass(frozen=True, slots=True)
-class Place:
-    """A container's place in the order of kills."""
-
-    container: Container
-    reason: str
-
-
-@dataclass(frozen=True, slots=True)
-class Explanation:
-    """What happens when the machine runs out of memory. `str()` gives the text for people."""
-
-    order: tuple[Place, ...]
-    """The containers whose priorities count, the next victim first."""
-    apart: tuple[Place, ...]
-    """The others."""
-    native: Container | None
-    """The next victim if there were no priorities."""
-
-    def __str__(self) -> str:
-        if not self.order:
-            lines = ["No running pod has a priority: the kernel decides alone."]
-        else:
-            lines = [
-                "While `pysedna qrm` runs here, Linux kills in this order when memory runs out:",
-                "",
-                *_table(self.order),
-            ]
-        if self.apart:
-            lines += ["", "Not in this order:", *(f"  {place.container.name}: {place.reason}" for place in self.apart)]
-        if self.native:
-            same = " as well" if self.order and self.order[0].container == self.native else ""
-            lines += ["", f"Without priorities, {self.native.name} would be killed first{same}."]
-        return "\n".join(lines)
-
-
-def explain(containers: Iterable[Container], total: int) -> Explanation:
-    """Return the order in which the kernel would kill `containers`.
+def explain(containers: Iterable[Container], total: int) -> str:
+    """Return the order in which the kernel would kill `containers`, as a text for people.
 
     :param total: the machine's memory and swap, in bytes
     """
@@ -61,33 +24,34 @@ def explain(containers: Iterable[Container], total: int) -> Explanation:
         return points(container.used, container.highest, total)
 
     everyone = sorted(containers, key=native_points, reverse=True)
-    ordered = sorted(
-        (container for container in everyone if container.priority_applies), key=lambda container: container.priority
-    )
-    places = []
-    for place, container in enumerate(ordered):
-        if place and ordered[place - 1].priority == container.priority:
-            reason = "same priority: the kernel's own order"
-        elif container.priority == LAST:
-            reason = "only when no other pod is left"
-        else:
-            reason = "higher priority" if place else "lowest priority"
-        places.append(Place(container, reason))
-    apart = [
-        Place(container, "never killed" if container.native == EXEMPT else "ignored, so the kernel's own rules apply")
-        for container in everyone
-        if not container.priority_applies
-    ]
-    return Explanation(
-        tuple(places), tuple(apart), next((container for container in everyone if container.native != EXEMPT), None)
-    )
+    order = sorted((each for each in everyone if each.priority_applies), key=lambda each: each.priority)
+    if order:
+        rows = [(each.name, each.priority, each.used, _reason(order, place)) for place, each in enumerate(order)]
+        lines = ["While `pysedna qrm` runs here, Linux kills in this order when memory runs out:", "", *table(rows)]
+    else:
+        lines = ["No running pod has a priority: the kernel decides alone."]
+    if apart := [container for container in everyone if not container.priority_applies]:
+        lines += ["", "Not in this order:"]
+        for container in apart:
+            reason = "never killed" if container.native == EXEMPT else "ignored, so the kernel's own rules apply"
+            lines.append(f"  {container.name}: {reason}")
+    if native := next((container for container in everyone if container.native != EXEMPT), None):
+        same = " as well" if order and order[0] == native else ""
+        lines += ["", f"Without priorities, {native.name} would be killed first{same}."]
+    return "\n".join(lines)
 
 
-def _table(places: Iterable[Place]) -> list[str]:
-    rows = [
-        (place.container.name, f"{place.container.priority}", f"{place.container.used >> 20} MiB", place.reason)
-        for place in places
-    ]
+def _reason(order: Sequence[Container], place: int) -> str:
+    if place and order[place - 1].priority == order[place].priority:
+        return "same priority: the kernel's own order"
+    if order[place].priority == LAST:
+        return "only when no other pod is left"
+    return "higher priority" if place else "lowest priority"
+
+
+def table(victims: Iterable[tuple[str, int, int, str]]) -> list[str]:
+    """Return numbered lines with aligned columns. Each victim has a name, a priority, used bytes and a reason."""
+    rows = [(name, str(priority), f"{used >> 20} MiB", reason) for name, priority, used, reason in victims]
     names, priorities, sizes = (max(len(row[column]) for row in rows) for column in range(3))
     return [
         f"{number:>3}. {name:<{names}}  priority {priority:>{priorities}}  {size:>{sizes}}  {reason}"

@@ -59,8 +59,6 @@ class Syncer:
     """
 
     def __init__(self, maps: Maps, cgroups: Cgroups) -> None:
-        self.entries = 0
-        """How many entries the map had after the last `sync`."""
         self._maps = maps
         self._cgroups = cgroups
         self._missed: frozenset[int] = frozenset()
@@ -94,7 +92,6 @@ class Syncer:
             priorities.delete(key)
         priorities.update_batch(change.write)
         self._missed = change.missed
-        self.entries = len(wanted) - len(change.left_out) + len(change.missed)
         if change.left_out:
             names = [str(pod) for pod in pods if not change.left_out.keys().isdisjoint(self._entries_of(pod))]
             more = f" and {len(names) - _NAMED} more pods" if len(names) > _NAMED else ""

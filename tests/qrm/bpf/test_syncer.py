@@ -114,7 +114,6 @@ def test_a_sync_without_changes_writes_nothing(syncer: Syncer, priorities: Memor
     before = priorities.changes
     syncer.sync([A, B])
     assert priorities.changes == before
-    assert syncer.entries == 3
 
 
 def test_an_empty_list_of_pods_removes_nothing(syncer: Syncer, priorities: MemoryMap) -> None:

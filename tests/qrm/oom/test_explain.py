@@ -18,7 +18,7 @@ EVERYONE = (WEB, CACHE, SEARCH, REPORT, DATABASE, PROXY)
 
 def test_the_order_is_explained() -> None:
     assert (
-        str(explain(EVERYONE, total=8192 * MIB))
+        explain(EVERYONE, total=8192 * MIB)
         == """\
 While `pysedna qrm` runs here, Linux kills in this order when memory runs out:
 
@@ -35,14 +35,8 @@ Without priorities, shop/web would be killed first."""
     )
 
 
-def test_the_explanation_is_also_data() -> None:
-    explanation = explain(EVERYONE, total=8192 * MIB)
-    assert [place.container for place in explanation.order] == [REPORT, CACHE, SEARCH, WEB, DATABASE]
-    assert explanation.native == WEB
-
-
 def test_a_node_without_priorities_is_explained() -> None:
-    assert "the kernel decides alone" in str(explain([PROXY], total=MIB))
+    assert "the kernel decides alone" in explain([PROXY], total=MIB)
     exempt = Container("a/b", 0, EXEMPT)
-    assert str(explain([exempt], total=MIB)).endswith("a/b: never killed")
-    assert str(explain([REPORT], total=MIB)).endswith("batch/report would be killed first as well.")
+    assert explain([exempt], total=MIB).endswith("a/b: never killed")
+    assert explain([REPORT], total=MIB).endswith("batch/report would be killed first as well.")
