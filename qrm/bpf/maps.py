@@ -20,7 +20,7 @@ from typing import Any, NamedTuple, Self
 from qrm.bpf.libbpf import ENOTSUPP, call, read_info
 from qrm.errors import BpfError
 
-__all__ = ["FORMATS", "HashMap"]
+__all__ = ["HashMap"]
 
 
 class _Integer(NamedTuple):
@@ -54,27 +54,8 @@ class _Integer(NamedTuple):
             raise
 
 
-def _integer(name: str, scalar: type[Any], code: str) -> _Integer:
-    bits = 8 * ctypes.sizeof(scalar)
-    lowest, highest = (-(1 << bits - 1), (1 << bits - 1) - 1) if name[0] == "s" else (0, (1 << bits) - 1)
-    return _Integer(name, scalar, code, lowest, highest)
-
-
-FORMATS = {
-    name: _integer(name, scalar, code)
-    for name, scalar, code in (
-        ("u8", ctypes.c_uint8, "B"),
-        ("s8", ctypes.c_int8, "b"),
-        ("u16", ctypes.c_uint16, "H"),
-        ("s16", ctypes.c_int16, "h"),
-        ("u32", ctypes.c_uint32, "I"),
-        ("s32", ctypes.c_int32, "i"),
-        ("u64", ctypes.c_uint64, "Q"),
-        ("s64", ctypes.c_int64, "q"),
-    )
-}
-"""The types of keys and values by name."""
-
+_KEY = _Integer("u64", ctypes.c_uint64, "Q", 0, (1 << 64) - 1)
+_VALUE = _Integer("s64", ctypes.c_int64, "q", -(1 << 63), (1 << 63) - 1)
 _HASH = 1
 _CREATE_OR_REPLACE = 0  # BPF_ANY
 _NO_BATCH = (errno.EINVAL, ENOTSUPP)
@@ -101,27 +82,24 @@ class _MapInfo(ctypes.Structure):
 
 
 class HashMap:
-    """A BPF hash map from integers to integers. Thread-safe, and a context manager that closes it.
+    """A BPF hash map with `u64` keys and `s64` values. Thread-safe, and a context manager that closes it.
 
     Every method may raise `BpfError`. Keys and values that do not fit their type raise `OverflowError`.
 
     :param fd: the file descriptor of a map, which `close` closes
-    :param key: the integer type of the keys, such as "u64"
-    :param value: the integer type of the values, such as "s64"
     :param what: how error messages refer to the map
     :raises BpfError: the map has another type, or keys or values of another size
     """
 
-    def __init__(self, fd: int, *, key: str = "u64", value: str = "s64", what: str = "the map") -> None:
+    def __init__(self, fd: int, *, what: str = "the map") -> None:
         """Take over the file descriptor `fd`, also if this raises. See `create` and `open_pinned`."""
         self._fd = fd
         self._lock = threading.Lock()  # a descriptor that is closed during a call may come to mean another file
         self._what = what
         try:
-            self._key, self._value = _format(key), _format(value)
             info = _MapInfo()
             read_info(fd, info, attempt=f"{what}: read the type")
-            expected = (_HASH, self._key.size, self._value.size)
+            expected = (_HASH, _KEY.size, _VALUE.size)
             found = (info.type, info.key_size, info.value_size)
             if found != expected:
                 raise BpfError(errno.EINVAL, f"{what}: expected {_shape(*expected)}, found {_shape(*found)}")
@@ -131,15 +109,13 @@ class HashMap:
         self.id = int(info.id)
         """The kernel's number for this map, which is never used again."""
         self.max_entries = int(info.max_entries)
-        self.key_size, self.value_size = self._key.size, self._value.size
+        self.key_size, self.value_size = _KEY.size, _VALUE.size
 
     @classmethod
-    def create(cls, *, name: str, key: str = "u64", value: str = "s64", max_entries: int = 65536) -> Self:
-        """Create a map. `key` and `value` are among `FORMATS`.
+    def create(cls, *, name: str, max_entries: int = 65536) -> Self:
+        """Create a map.
 
         :param name: shown by `bpftool`: 1 to 15 letters, digits, underscores or dots
-        :param key: the integer type of the keys, such as "u64"
-        :param value: the integer type of the values, such as "s64"
         :param max_entries: the capacity, which cannot be changed later
         :raises ValueError: `name` or `max_entries` is invalid
         """
@@ -147,46 +123,40 @@ class HashMap:
             raise ValueError(f"name: expected 1 to 15 letters, digits, '_' or '.', got {name!r}")
         if not 0 < max_entries < 1 << 32:
             raise ValueError(f"max_entries: expected 1 to {(1 << 32) - 1}, got {max_entries}")
-        shape = (_format(key).size, _format(value).size, max_entries)
+        shape = (_KEY.size, _VALUE.size, max_entries)
         fd = call(
             "bpf_map_create", _HASH, name.encode(), *shape, None, attempt=f"create the map {name!r}", remedies=_CREATE
         )
-        return cls(fd, key=key, value=value, what=f"the map {name!r}")
+        return cls(fd, what=f"the map {name!r}")
 
     @classmethod
-    def open_pinned(cls, path: str, *, key: str = "u64", value: str = "s64") -> Self:
+    def open_pinned(cls, path: str) -> Self:
         """Open the map that is pinned at `path`. File permissions are enough for this, without any capability.
 
         :param path: a file in a BPF file system, usually below /sys/fs/bpf
-        :param key: the integer type of the keys, such as "u64"
-        :param value: the integer type of the values, such as "s64"
         :raises BpfError: `errno` is ENOENT if nothing is pinned there, and EINVAL if it is another type of map
         """
         fd = call("bpf_obj_get", os.fsencode(path), attempt=f"open the map at {path}", remedies=_OPEN)
-        return cls(fd, key=key, value=value, what=f"the map at {path}")
+        return cls(fd, what=f"the map at {path}")
 
     @classmethod
-    def open_or_create(
-        cls, path: str, *, name: str, key: str = "u64", value: str = "s64", max_entries: int = 65536
-    ) -> Self:
+    def open_or_create(cls, path: str, *, name: str, max_entries: int = 65536) -> Self:
         """Open the map that is pinned at `path`, or create it and its folder. Any number of processes may try at once.
 
         An existing map keeps its size, and a map of another type is left alone.
 
         :param path: a file in a BPF file system, usually below /sys/fs/bpf
         :param name: shown by `bpftool`: 1 to 15 letters, digits, underscores or dots
-        :param key: the integer type of the keys, such as "u64"
-        :param value: the integer type of the values, such as "s64"
         :param max_entries: the capacity, which cannot be changed later
         """
         attempts = 10
         while True:
             try:
-                return cls.open_pinned(path, key=key, value=value)
+                return cls.open_pinned(path)
             except BpfError as error:
                 if error.errno != errno.ENOENT:
                     raise
-            created = cls.create(name=name, key=key, value=value, max_entries=max_entries)
+            created = cls.create(name=name, max_entries=max_entries)
             try:
                 with suppress(OSError):  # the error of `pin` says more
                     os.makedirs(os.path.dirname(path), exist_ok=True)
@@ -213,27 +183,27 @@ class HashMap:
     def lookup(self, key: int) -> int | None:
         """Return the value of `key`, or None if there is no such entry.
 
-        :param key: an integer that fits the map's key type, such as a cgroup ID
+        :param key: an integer that fits `u64`, such as a cgroup ID
         """
-        value = self._value.scalar()
-        found = self._found("bpf_map_lookup_elem", byref(self._key.one(key)), byref(value), attempt="look up a key")
+        value = _VALUE.scalar()
+        found = self._found("bpf_map_lookup_elem", byref(_KEY.one(key)), byref(value), attempt="look up a key")
         return value.value if found else None
 
     def update(self, key: int, value: int) -> None:
         """Write one entry.
 
-        :param key: an integer that fits the map's key type, such as a cgroup ID
+        :param key: an integer that fits `u64`, such as a cgroup ID
         :param value: replaces an existing value
         """
-        entry = (byref(self._key.one(key)), byref(self._value.one(value)))
+        entry = (byref(_KEY.one(key)), byref(_VALUE.one(value)))
         self._call("bpf_map_update_elem", *entry, _CREATE_OR_REPLACE, attempt="write an entry", remedies=_WRITE)
 
     def delete(self, key: int) -> bool:
         """Delete one entry, and return whether it was there.
 
-        :param key: an integer that fits the map's key type, such as a cgroup ID
+        :param key: an integer that fits `u64`, such as a cgroup ID
         """
-        return self._found("bpf_map_delete_elem", byref(self._key.one(key)), attempt="delete an entry")
+        return self._found("bpf_map_delete_elem", byref(_KEY.one(key)), attempt="delete an entry")
 
     def update_batch(self, entries: Mapping[int, int]) -> None:
         """Write many entries, in their order, with one call (one by one before Linux 5.6).
@@ -244,7 +214,7 @@ class HashMap:
         """
         if not entries:
             return
-        keys, values = self._key.many(entries), self._value.many(entries.values())
+        keys, values = _KEY.many(entries), _VALUE.many(entries.values())
         batch = (keys.buffer_info()[0], values.buffer_info()[0], byref(ctypes.c_uint32(len(entries))))
         try:
             self._call("bpf_map_update_batch", *batch, None, attempt=f"write {len(entries)} entries", remedies=_WRITE)
@@ -279,7 +249,7 @@ class HashMap:
         self.close()
 
     def _read_batches(self, size: int) -> dict[int, int]:
-        keys, values = self._key.many([0]) * size, self._value.many([0]) * size
+        keys, values = _KEY.many([0]) * size, _VALUE.many([0]) * size
         position, count = ctypes.c_uint64(), ctypes.c_uint32()
         batch = (byref(position), keys.buffer_info()[0], values.buffer_info()[0], byref(count))
         found: dict[int, int] = {}
@@ -294,11 +264,11 @@ class HashMap:
     def _read_one_by_one(self) -> dict[int, int]:
         """Before Linux 5.6. The walk starts again if the current key is deleted, so the number of steps is limited."""
         found: dict[int, int] = {}
-        previous, key = None, self._key.scalar()
+        previous, key = None, _KEY.scalar()
         for _ in range(2 * self.max_entries):
             if not self._found("bpf_map_get_next_key", previous, byref(key), attempt="read the keys"):
                 break
-            previous = byref(self._key.one(key.value))
+            previous = byref(_KEY.one(key.value))
             value = self.lookup(key.value)
             if value is not None:
                 found[key.value] = value
@@ -318,13 +288,6 @@ class HashMap:
             if self._fd < 0:
                 raise BpfError(errno.EBADF, f"{self._what}: {attempt}: the map is closed")
             call(function, self._fd, *arguments, attempt=f"{self._what}: {attempt}", remedies=remedies)
-
-
-def _format(name: str) -> _Integer:
-    try:
-        return FORMATS[name]
-    except KeyError:
-        raise ValueError(f"expected one of {', '.join(FORMATS)} as the type of keys and values, got {name!r}") from None
 
 
 def _shape(kind: int, key: int, value: int) -> str:

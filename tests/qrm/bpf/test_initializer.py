@@ -13,6 +13,7 @@ from typing import NoReturn
 import pytest
 
 from qrm.bpf import BpfError, HashMap, InitRegistry, MapConfig, MapInitializer, MapStatus, initializer, register_init
+from tests.qrm.bpf.foreign_maps import pin_narrow_map
 
 
 @pytest.fixture
@@ -86,15 +87,12 @@ def test_as_long_as_no_function_returns_a_map_the_error_says_why(
     make: Make, registry: InitRegistry, config: MapConfig
 ) -> None:
     registry.register("policy", lambda _: None)
-    with HashMap.create(name="narrow", key="u32") as narrow:
-        narrow.pin(config.path)
-        priorities = make()
-        priorities.attempt()
-        with pytest.raises(
-            BpfError, match=r"no BPF map yet: policy: returned no map; reuse or create: .* expected a hash"
-        ):
-            priorities.current()
-        os.unlink(config.path)
+    pin_narrow_map(config.path)
+    priorities = make()
+    priorities.attempt()
+    with pytest.raises(BpfError, match=r"no BPF map yet: policy: returned no map; reuse or create: .* expected a hash"):
+        priorities.current()
+    os.unlink(config.path)
     priorities.attempt()
     assert priorities.current().max_entries == 10
 

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from qrm.bpf import BpfError, HashMap, maps
+from tests.qrm.bpf.foreign_maps import pin_narrow_map
 
 
 @pytest.fixture
@@ -28,18 +29,19 @@ def test_an_entry_can_be_written_read_and_deleted(fresh: HashMap) -> None:
     assert not fresh.items()
 
 
-@pytest.mark.parametrize("name", maps.FORMATS)
-def test_every_type_holds_its_lowest_and_highest_number(bpf: None, name: str) -> None:
-    bits = int(name[1:])
-    lowest, highest = (0, (1 << bits) - 1) if name[0] == "u" else (-(1 << bits - 1), (1 << bits - 1) - 1)
-    with HashMap.create(name="test", key=name, value=name, max_entries=10) as typed:
-        typed.update_batch({lowest: highest, highest: lowest})
-        assert dict(typed.items()) == {lowest: highest, highest: lowest}
-        for wrong in (lowest - 1, highest + 1):
-            with pytest.raises(OverflowError, match=f"{wrong} does not fit {name}, which holds {lowest} to {highest}"):
-                typed.update(wrong, 0)
-            with pytest.raises(OverflowError, match=f"{wrong} does not fit"):
-                typed.update_batch({0: 0, lowest: wrong})
+def test_a_number_that_does_not_fit_is_refused(fresh: HashMap) -> None:
+    extremes = {0: (1 << 63) - 1, (1 << 64) - 1: -(1 << 63)}
+    fresh.update_batch(extremes)
+    assert dict(fresh.items()) == extremes
+    for key, value, message in (
+        (-1, 0, "-1 does not fit u64, which holds 0 to"),
+        (1 << 64, 0, f"{1 << 64} does not fit u64"),
+        (1, 1 << 63, f"{1 << 63} does not fit s64"),
+    ):
+        with pytest.raises(OverflowError, match=message):
+            fresh.update(key, value)
+        with pytest.raises(OverflowError, match=message):
+            fresh.update_batch({0: 0, key: value})
 
 
 def test_many_entries_are_written_and_read_with_few_calls(fresh: HashMap) -> None:
@@ -90,16 +92,13 @@ def test_an_existing_map_is_reused_whatever_its_size(bpffs: str) -> None:
 
 def test_a_map_of_another_type_is_refused_and_left_alone(bpffs: str) -> None:
     path = f"{bpffs}/priorities"
-    with HashMap.create(name="narrow", key="u32", value="s64", max_entries=1) as narrow:
-        narrow.pin(path)
-        for open_map in (HashMap.open_pinned, lambda path: HashMap.open_or_create(path, name="new")):
-            with pytest.raises(
-                BpfError, match=r"expected a hash map with keys of 8 .* found .* keys of 4 and"
-            ) as caught:
-                open_map(path)
-            assert caught.value.errno == errno.EINVAL
-        with HashMap.open_pinned(path, key="u32") as again:
-            assert again.id == narrow.id
+    pin_narrow_map(path)
+    inode = os.stat(path).st_ino
+    for open_map in (HashMap.open_pinned, lambda path: HashMap.open_or_create(path, name="new")):
+        with pytest.raises(BpfError, match=r"expected a hash map with keys of 8 .* found .* keys of 4 and") as caught:
+            open_map(path)
+        assert caught.value.errno == errno.EINVAL
+    assert os.stat(path).st_ino == inode
 
 
 def test_processes_that_create_the_map_at_once_share_one(bpffs: str) -> None:
@@ -169,7 +168,7 @@ def test_an_error_names_the_attempt_and_the_remedy(
 
 @pytest.mark.parametrize(
     "wrong",
-    [{"name": "has-dash"}, {"name": "x" * 16}, {"name": ""}, {"key": "int"}, {"value": "u65"}, {"max_entries": 0}],
+    [{"name": "has-dash"}, {"name": "x" * 16}, {"name": ""}, {"max_entries": 0}],
 )
 def test_invalid_arguments_are_refused_before_the_kernel_sees_them(wrong: dict[str, Any]) -> None:
     with pytest.raises(ValueError, match="expected"):
@@ -177,15 +176,14 @@ def test_invalid_arguments_are_refused_before_the_kernel_sees_them(wrong: dict[s
 
 
 def test_nothing_stays_open_after_an_error(bpffs: str) -> None:
-    with HashMap.create(name="narrow", key="u32", max_entries=1) as narrow:
-        narrow.pin(f"{bpffs}/narrow")
-        before = len(os.listdir("/proc/self/fd"))
-        for _ in range(3):
-            with pytest.raises(BpfError):
-                HashMap.open_pinned(f"{bpffs}/narrow")
-            with pytest.raises(BpfError):
-                HashMap.open_or_create("/proc/self/nowhere", name="lost")
-        assert len(os.listdir("/proc/self/fd")) == before
+    pin_narrow_map(f"{bpffs}/narrow")
+    before = len(os.listdir("/proc/self/fd"))
+    for _ in range(3):
+        with pytest.raises(BpfError):
+            HashMap.open_pinned(f"{bpffs}/narrow")
+        with pytest.raises(BpfError):
+            HashMap.open_or_create("/proc/self/nowhere", name="lost")
+    assert len(os.listdir("/proc/self/fd")) == before
 
 
 def pin(*paths: str) -> None:

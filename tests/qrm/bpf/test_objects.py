@@ -48,11 +48,10 @@ def test_a_map_that_the_file_does_not_define_is_refused(policy: Path) -> None:
 
 
 def test_a_map_with_other_keys_than_the_file_defines_is_refused(policy: Path) -> None:
-    with (
-        HashMap.create(name="test", key="u32", max_entries=1) as narrow,
-        pytest.raises(BpfError, match="expected keys of 4 and values of 8 bytes, found 8 and 8"),
-    ):
-        BpfObject(policy, maps={"oom_priority": narrow})
+    with HashMap.create(name="test", max_entries=1) as narrow:
+        narrow.key_size = 4
+        with pytest.raises(BpfError, match="expected keys of 4 and values of 8 bytes, found 8 and 8"):
+            BpfObject(policy, maps={"oom_priority": narrow})
 
 
 def bpf_descriptors() -> int:
