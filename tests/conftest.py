@@ -28,8 +28,9 @@ from informers import NotFoundError
 from pysedna.controller import Manager
 from pysedna.localcluster import LocalCluster
 from pysedna.localcluster.controllers import setup_nodes
-from pysedna.testing import BinariesMissingError, Cluster, ControlPlane, Settings, self_signed
+from pysedna.testing import BinariesMissingError, ControlPlane, Settings, self_signed
 from pysedna.testing.control_plane.binaries import cache_directory
+from tests.support.cluster import Cluster
 from tests.support.managers import RunningManager
 from tests.support.ports import reserve_port
 from tests.support.request_time import RequestTime

@@ -19,7 +19,7 @@ from informers import InvalidError
 from pysedna.controller import CustomResource, Status, crd, rule
 from pysedna.crds import structural_schema
 from pysedna.crds.patterns import matches
-from pysedna.testing import Cluster
+from tests.support.cluster import Cluster
 
 
 class Color(enum.Enum):

@@ -35,7 +35,8 @@ from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import crds
 from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.edge.identity import Credentials
-from pysedna.testing import Cluster, FakeClient, self_signed
+from pysedna.testing import FakeClient, self_signed
+from tests.support.cluster import Cluster
 from tests.support.managers import RunningManager
 from tests.support.ports import reserve_port
 from tests.support.waiting import eventually

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 
 from informers.extras import needs_extra
 from pysedna.testing.certificate import self_signed
-from pysedna.testing.cluster import Cluster
 from pysedna.testing.control_plane.control_plane import ControlPlane
 from pysedna.testing.control_plane.download import install_binaries
 from pysedna.testing.control_plane.install import install_webhooks
@@ -57,7 +56,6 @@ else:
 __all__ = [
     "Action",
     "BinariesMissingError",
-    "Cluster",
     "ControlPlane",
     "ControlPlaneError",
     "ConvergenceWarning",

@@ -8,7 +8,8 @@ import pytest
 
 from informers import InvalidError, NotFoundError
 from pysedna.controller import AdmissionRequest, CustomResource, Manager
-from pysedna.testing import Cluster, FakeClient, local_webhooks
+from pysedna.testing import FakeClient, local_webhooks
+from tests.support.cluster import Cluster
 
 
 class ConfigMap(CustomResource):

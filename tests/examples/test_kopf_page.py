@@ -18,7 +18,8 @@ from aiohttp.test_utils import TestServer
 
 from informers import Object, yaml
 from pysedna.controller import Manager, Result, TemporaryError
-from pysedna.testing import Cluster, FakeClient, reconcile_once, running_manager
+from pysedna.testing import FakeClient, reconcile_once, running_manager
+from tests.support.cluster import Cluster
 from tests.support.waiting import TIMEOUT, eventually
 
 PAGE = (Path(__file__).parents[2] / "docs/start/coming-from-kopf.md").read_text()

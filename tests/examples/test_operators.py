@@ -10,7 +10,8 @@ import pytest
 
 from informers import NotFoundError, Object, Resource
 from pysedna.controller import Manager
-from pysedna.testing import Cluster, ControlPlane
+from pysedna.testing import ControlPlane
+from tests.support.cluster import Cluster
 from tests.support.managers import RunningManager
 from tests.support.waiting import TIMEOUT, eventually
 

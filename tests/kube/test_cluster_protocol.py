@@ -12,7 +12,7 @@ import pytest
 
 from informers import Client, KindNotFoundError, ObjectKey, SharedInformer
 from informers.errors import ConnectionReset, ExpiredError, InvalidError
-from pysedna.testing import Cluster
+from tests.support.cluster import Cluster
 
 WAIT = 60.0
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pysedna.testing import Cluster
+from tests.support.cluster import Cluster
 
 pytestmark = [pytest.mark.kube, pytest.mark.timeout(900)]  # the first build compiles controller-runtime
 

@@ -12,7 +12,7 @@ from pysedna.controller import Manager
 from pysedna.sedna.api import crds
 from pysedna.sedna.demo import objects
 from pysedna.sedna.jobs import federated_learning
-from pysedna.testing import Cluster
+from tests.support.cluster import Cluster
 from tests.support.managers import RunningManager
 from tests.support.waiting import eventually
 

@@ -12,7 +12,8 @@ from informers.errors import ForbiddenError, KindNotFoundError
 from leaderelection import Config, Leadership, NotLeading, Superseded, fenced_update
 from leaderelection.core import ElectorCore, Record, Version
 from leaderelection.fencing import FENCING_ANNOTATION
-from pysedna.testing import Cluster, FakeClient
+from pysedna.testing import FakeClient
+from tests.support.cluster import Cluster
 from workqueue.testing import FakeClock
 
 MAP = ("v1", "ConfigMap")

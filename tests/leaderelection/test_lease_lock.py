@@ -28,7 +28,8 @@ from informers.errors import (
     UnauthorizedError,
 )
 from leaderelection import Config, LeaderElector, Leadership, LeaseLock, LockConflict, LockError, Record, Version
-from pysedna.testing import Cluster, FakeClient
+from pysedna.testing import FakeClient
+from tests.support.cluster import Cluster
 
 API, KIND = "coordination.k8s.io/v1", "Lease"
 KEY = ObjectKey("default", "election")

@@ -12,8 +12,9 @@ import pytest
 from informers import Client, ObjectKey
 from informers.errors import ForbiddenError, ServiceUnavailableError, TooManyRequestsError
 from leaderelection import Changes, Config, LeaderElector, LeaseLock, MemoryLock, Record, Version
-from pysedna.testing import Cluster, ControlPlane, FakeClient
+from pysedna.testing import ControlPlane, FakeClient
 from tests.leaderelection.arena import Arena
+from tests.support.cluster import Cluster
 from tests.support.waiting import eventually
 
 LEASE = ("coordination.k8s.io/v1", "Lease")

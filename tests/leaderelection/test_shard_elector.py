@@ -20,7 +20,7 @@ from leaderelection import (
     Record,
     ShardElector,
 )
-from pysedna.testing import Cluster
+from tests.support.cluster import Cluster
 from tests.support.waiting import eventually
 
 # No lease expires during a test, however busy the machine is.

@@ -102,7 +102,7 @@ class ControlPlane:
     def stop(self, timeout: float | None = None) -> bool:
         """Kill the servers, close the clients and remove the temporary directory. Returns True.
 
-        :param timeout: seconds, as in `Cluster.stop`; ignored, because killing is fast
+        :param timeout: seconds, as in `LocalCluster.stop`; ignored, because killing is fast
         """
         if self._pid != os.getpid():  # a forked child must not stop the cluster of its parent
             return True

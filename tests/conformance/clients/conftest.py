@@ -10,7 +10,7 @@ import pytest
 from kubernetes import client, config
 
 from informers.objects.views import Json
-from pysedna.testing import Cluster
+from tests.support.cluster import Cluster
 from tests.support.kubectl import Kubectl
 
 

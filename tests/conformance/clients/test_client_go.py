@@ -12,7 +12,7 @@ from pysedna.sedna.api import crds
 from tests.kube.go_programs import go
 
 if TYPE_CHECKING:
-    from pysedna.testing import Cluster
+    from tests.support.cluster import Cluster
 
 MODULE = Path(__file__).parent / "clientgo"
 

@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 
 from informers.objects.views import Json
-from pysedna.testing import Cluster
 from tests.conformance.manifests import unscheduled_pod
+from tests.support.cluster import Cluster
 from tests.support.kubectl import Kubectl, require_kubectl
 from tests.support.waiting import eventually
 

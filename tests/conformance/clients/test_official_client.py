@@ -14,7 +14,7 @@ from informers.objects.views import Json
 from tests.conformance.manifests import unscheduled_pod
 
 if TYPE_CHECKING:
-    from pysedna.testing import Cluster
+    from tests.support.cluster import Cluster
 
 
 @pytest.mark.slow

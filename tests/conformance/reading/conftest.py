@@ -14,8 +14,8 @@ from kubernetes import config
 
 from informers.objects.views import Json
 from pysedna.localcluster import LocalCluster
-from pysedna.testing import Cluster
 from tests.support.api import Api
+from tests.support.cluster import Cluster
 
 
 @pytest.fixture(scope="session")

@@ -7,9 +7,9 @@ from collections.abc import Callable
 import pytest
 
 from informers.objects.views import Json
-from pysedna.testing import Cluster
 from tests.conformance.manifests import unscheduled_pod
 from tests.support.api import Api
+from tests.support.cluster import Cluster
 from tests.support.waiting import eventually
 
 MATCH_FORBIDDEN = ("FieldValueForbidden", "resourceVersionMatch")

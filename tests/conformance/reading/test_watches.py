@@ -14,9 +14,10 @@ import urllib3
 from informers import ExpiredError, SharedInformer
 from informers.objects.views import Json
 from pysedna.localcluster import LocalCluster
-from pysedna.testing import Cluster, ControlPlane
+from pysedna.testing import ControlPlane
 from tests.conformance.manifests import unscheduled_pod
 from tests.support.api import Api
+from tests.support.cluster import Cluster
 from tests.support.waiting import eventually
 
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"

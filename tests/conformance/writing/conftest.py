@@ -11,9 +11,10 @@ from typing import Any
 
 import pytest
 
-from pysedna.testing import Cluster, FakeClient
+from pysedna.testing import FakeClient
 from pysedna.testing.control_plane.install import create_or_replace
 from tests.conformance.writing.raw_client import Json, RawClient
+from tests.support.cluster import Cluster
 
 
 class FakeCluster:

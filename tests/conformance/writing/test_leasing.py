@@ -10,8 +10,8 @@ import pytest
 
 from informers.objects.views import Json
 from leaderelection import Config, LeaderElector, Leadership, LeaseLock
-from pysedna.testing import Cluster
 from tests.conformance.writing.raw_client import RawClient
+from tests.support.cluster import Cluster
 
 
 @pytest.fixture

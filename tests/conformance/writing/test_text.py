@@ -10,7 +10,7 @@ from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
 from informers import BadRequestError, Object
-from pysedna.testing import Cluster
+from tests.support.cluster import Cluster
 
 SPECIAL = "\0\t\n\r\x1b \"#%&'/:<\\\x7f\x80\x85\x9f\xa0\u2028\u2029\ufeff\ufffd\ufffe\uffff\U0001f600\U0010ffff"
 TEXTS = st.text(st.sampled_from(SPECIAL) | st.characters(codec="utf-8"))

@@ -15,9 +15,10 @@ from informers.objects.views import Json
 from pysedna.admission import Certificate
 from pysedna.admission.review import Handler, Request, Response, allow, deny, patch
 from pysedna.admission.server import AdmissionServer
-from pysedna.testing import Cluster, install_webhooks
+from pysedna.testing import install_webhooks
 from tests.conformance.manifests import bound_pod, workload
 from tests.conformance.writing.raw_client import RawClient
+from tests.support.cluster import Cluster
 from tests.support.waiting import eventually
 
 pytestmark = pytest.mark.needs_cluster

@@ -11,8 +11,9 @@ import pytest
 from informers import ApiError, InvalidError
 from pysedna.controller import Manager, TemporaryError
 from pysedna.controller.children.marks import PARTS
-from pysedna.testing import Cluster, local_webhooks
+from pysedna.testing import local_webhooks
 from tests.controller.children.apps import JOB, MAP, POD, SECRET, App, Json, child, definition, job, pod_spec
+from tests.support.cluster import Cluster
 from tests.support.waiting import eventually
 
 SPOT = {"key": "spot", "operator": "Exists"}

@@ -6,8 +6,9 @@ import pytest
 
 from informers import ApiError
 from pysedna.controller import Context, Owns
-from pysedna.testing import Cluster, FakeClient
+from pysedna.testing import FakeClient
 from tests.controller.children.apps import APP, MAP, App, Json, child, definition, naming, new_kind
+from tests.support.cluster import Cluster
 from tests.support.waiting import eventually
 
 

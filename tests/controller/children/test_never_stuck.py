@@ -8,7 +8,6 @@ import pytest
 from informers import ApiError, ForbiddenError
 from pysedna.controller import TemporaryError
 from pysedna.controller.children.plan import may_be_name_or_quota_clash
-from pysedna.testing import Cluster
 from tests.controller.children.apps import (
     DAEMON_SET,
     DEPLOYMENT,
@@ -28,6 +27,7 @@ from tests.controller.children.apps import (
     pod_spec,
     workload,
 )
+from tests.support.cluster import Cluster
 from tests.support.waiting import eventually
 
 PORTS = [{"port": 80}]

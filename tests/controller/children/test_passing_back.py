@@ -7,8 +7,9 @@ import pytest
 
 from informers import ConflictError
 from pysedna.controller import Context
-from pysedna.testing import Cluster, FakeClient
+from pysedna.testing import FakeClient
 from tests.controller.children.apps import DEPLOYMENT, MAP, App, Json, child, definition, workload
+from tests.support.cluster import Cluster
 from tests.support.waiting import eventually
 
 

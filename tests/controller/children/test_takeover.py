@@ -14,9 +14,10 @@ import pytest
 
 from informers import NotFoundError, Object, ObjectKey
 from pysedna.controller import ALL_NAMESPACES, Context, Manager, OwnershipConflict, Owns
-from pysedna.testing import Cluster, FakeClient, reconcile_once
+from pysedna.testing import FakeClient, reconcile_once
 from tests.controller.children.apps import reconcile_beside_controllers
 from tests.controller.children.programs import APP, GROUP, Json, definition
+from tests.support.cluster import Cluster
 from tests.support.managers import RunManager
 from tests.support.waiting import eventually
 

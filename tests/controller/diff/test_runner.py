@@ -15,7 +15,7 @@ from pysedna.controller.diff.dry_run import DryRun
 from pysedna.controller.diff.report import Preview
 from pysedna.controller.diff.runner import Runner
 from pysedna.controller.util.ownership import owner_reference
-from pysedna.testing import Cluster, reconcile_once
+from pysedna.testing import reconcile_once
 from tests.controller.diff.previewing import (
     CONFIG_MAP,
     DEPLOYMENT,
@@ -28,6 +28,7 @@ from tests.controller.diff.previewing import (
     preview,
     workload,
 )
+from tests.support.cluster import Cluster
 
 CRD, GADGET = ("apiextensions.k8s.io/v1", "CustomResourceDefinition"), ("diff.example.com/v1", "Gadget")
 CLAIM = ("v1", "PersistentVolumeClaim")

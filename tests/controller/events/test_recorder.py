@@ -14,7 +14,8 @@ from informers.errors import ForbiddenError
 from pysedna.controller import Manager
 from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
 from pysedna.controller.reconcile.metrics import CollectorRegistry
-from pysedna.testing import Cluster, FakeClient, FakeRecorder
+from pysedna.testing import FakeClient, FakeRecorder
+from tests.support.cluster import Cluster
 from tests.support.managers import RunManager
 from tests.support.waiting import TIMEOUT, eventually
 

@@ -15,7 +15,8 @@ from leaderelection import Config, ElectionConfigError, fenced_update
 from leaderelection.fencing import FENCING_ANNOTATION
 from pysedna.controller import Context, EventRecorder, LeaderElection, LeadershipLost, Manager, NotLeading
 from pysedna.controller.manager.election import Campaign, new_identity
-from pysedna.testing import Cluster, FakeClient
+from pysedna.testing import FakeClient
+from tests.support.cluster import Cluster
 from tests.support.http import http_get
 from tests.support.managers import RunManager
 from tests.support.threads import SettlingClock, Threads

@@ -27,7 +27,7 @@ from pysedna.controller import (
     ShutdownTimeout,
 )
 from pysedna.localcluster import LocalCluster
-from pysedna.testing import Cluster
+from tests.support.cluster import Cluster
 from tests.support.http import http_get
 from tests.support.managers import RunManager
 from tests.support.waiting import TIMEOUT, eventually

@@ -14,7 +14,8 @@ from pysedna.controller import LeaderElection, Manager
 from pysedna.controller.events.recorder import MESSAGE_LIMIT, RECENT
 from pysedna.controller.manager.health import HealthServer, Response
 from pysedna.controller.reconcile.metrics import CollectorRegistry
-from pysedna.testing import Cluster, FakeClient
+from pysedna.testing import FakeClient
+from tests.support.cluster import Cluster
 from tests.support.http import http_get
 from tests.support.managers import RunManager
 from tests.support.waiting import eventually

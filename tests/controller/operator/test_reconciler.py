@@ -26,7 +26,7 @@ from pysedna.controller import (
 )
 from pysedna.controller.children import fights
 from pysedna.controller.operator.object_events import ObjectEvents
-from pysedna.testing import Cluster
+from tests.support.cluster import Cluster
 from tests.support.managers import RunningManager
 from tests.support.waiting import TIMEOUT, eventually
 from workqueue import ItemExponentialFailureRateLimiter

@@ -8,7 +8,7 @@ import pytest
 from informers import InternalError, RequestTimeout, ServiceUnavailableError
 from pysedna.controller import Context, CustomResource, Result, Status, TemporaryError
 from pysedna.controller.util.changes import rebase
-from pysedna.testing import Cluster, FakeClient
+from pysedna.testing import FakeClient
 from tests.controller.children.apps import (
     ANYTHING,
     APP,
@@ -24,6 +24,7 @@ from tests.controller.children.apps import (
     workload,
 )
 from tests.controller.children.program import Programs
+from tests.support.cluster import Cluster
 
 TEXT = {"type": "string"}
 

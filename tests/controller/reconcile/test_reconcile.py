@@ -25,7 +25,7 @@ from pysedna.controller import (
     create_or_update,
     remove_finalizer,
 )
-from pysedna.testing import Cluster
+from tests.support.cluster import Cluster
 from tests.support.managers import RunManager
 from tests.support.waiting import TIMEOUT, eventually
 from workqueue.testing import FakeClock

@@ -13,7 +13,8 @@ from pysedna.controller import (
     owner_reference,
     set_controller_reference,
 )
-from pysedna.testing import Cluster, FakeClient
+from pysedna.testing import FakeClient
+from tests.support.cluster import Cluster
 
 
 def named(name: str = "child", namespace: str = "ns", **metadata: Any) -> dict[str, Any]:

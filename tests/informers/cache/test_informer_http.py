@@ -10,7 +10,8 @@ import pytest
 
 from informers import BackoffConfig, Client, ReflectorConfig, SharedInformer, SharedInformerFactory, SyncError
 from pysedna.localcluster import LocalCluster
-from pysedna.testing import Cluster, ControlPlane
+from pysedna.testing import ControlPlane
+from tests.support.cluster import Cluster
 from tests.support.waiting import TIMEOUT, eventually
 
 FAST = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.1), _not_found_cap=0.05, watch_list=True)

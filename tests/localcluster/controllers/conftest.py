@@ -10,8 +10,9 @@ from informers import Client
 from pysedna.controller import Manager
 from pysedna.localcluster import LocalCluster
 from pysedna.localcluster.controllers import NodeOptions, setup_nodes
-from pysedna.testing import Cluster, ControlPlane
+from pysedna.testing import ControlPlane
 from tests.localcluster.controllers.kit import Kit
+from tests.support.cluster import Cluster
 from tests.support.managers import RunningManager
 
 OPTIONS = NodeOptions(start_seconds=0.01, stop_seconds=0.01, heartbeat_seconds=0.5)

@@ -11,8 +11,8 @@ import pytest
 from informers import Client, Object
 from pysedna.controller import owner_reference
 from pysedna.localcluster import LocalCluster
-from pysedna.testing import Cluster
 from tests.localcluster.controllers.kit import Kit
+from tests.support.cluster import Cluster
 
 MAP = "ConfigMap"
 

@@ -15,7 +15,7 @@ from informers import InvalidError, SharedInformerFactory, yaml
 from informers.objects.views import Json
 from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.api.common import API_VERSION
-from pysedna.testing import Cluster
+from tests.support.cluster import Cluster
 
 Change = Callable[[Json], object]
 HERE = Path(__file__).parent

@@ -16,7 +16,7 @@ from informers import Client, NotFoundError
 from pysedna.localcluster import LocalCluster
 from pysedna.localcluster.processes.shim.pidfd import pidfd_open
 from pysedna.sedna.api import crds
-from pysedna.testing import Cluster
+from tests.support.cluster import Cluster
 
 DEFINITION = ("apiextensions.k8s.io/v1", "CustomResourceDefinition")
 

@@ -9,7 +9,7 @@ import pytest
 from pysedna.sedna.edge import Key, Refused
 from pysedna.sedna.edge.identity import Credentials, ServiceAccountTokens
 from pysedna.sedna.edge.ledger import Ledger
-from pysedna.testing import Cluster
+from tests.support.cluster import Cluster
 
 pytestmark = pytest.mark.kube
 

@@ -16,8 +16,8 @@ from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import add_job_controller
 from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.sedna.jobs.learning.lifecycle import WAITING_FOR_SAMPLES
-from pysedna.testing import Cluster
 from tests.sedna.jobs import make
+from tests.support.cluster import Cluster
 from tests.support.managers import RunningManager
 from tests.support.waiting import eventually
 

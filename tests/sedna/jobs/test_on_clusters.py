@@ -15,9 +15,9 @@ from pysedna.controller import Manager
 from pysedna.localcluster.controllers import setup_nodes
 from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import feature_extraction, federated_learning, joint_inference, reid
-from pysedna.testing import Cluster
 from tests.sedna.jobs import make
 from tests.sedna.jobs.recording_sink import RecordingSink
+from tests.support.cluster import Cluster
 from tests.support.managers import RunningManager
 from tests.support.waiting import eventually
 
