@@ -8,8 +8,6 @@ import ssl
 import threading
 from pathlib import Path
 
-__all__ = ["Certificate", "client_context"]
-
 _log = logging.getLogger(__name__)
 
 

@@ -16,8 +16,6 @@ from pysedna.controller.reconcile.runtime import Values
 from pysedna.controller.webhooks.request import AdmissionRequest, Denial
 from pysedna.controller.webhooks.webhook import Webhook
 
-__all__ = ["handler"]
-
 _CHANGE_WITH_FINALIZERS = dict.fromkeys(("finalizers", "managedFields", "resourceVersion"))
 _PROBLEM_AND_PATH = re.compile(r"(.*) - at `\$\.(.+)`", re.DOTALL)  # as msgspec writes them
 

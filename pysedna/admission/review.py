@@ -15,22 +15,6 @@ import msgspec
 
 from informers.errors import ApiError
 from informers.objects.views import Json
-from informers.redaction import brief_repr
-
-__all__ = [
-    "Handler",
-    "Kind",
-    "Request",
-    "Resource",
-    "Response",
-    "User",
-    "allow",
-    "decode",
-    "decode_uid",
-    "deny",
-    "encode",
-    "patch",
-]
 
 _MAX_FIELD = 128  # bytes of the uid and of the operation
 _MAX_TEXT = 16 << 10  # characters of a message or a warning, which often quote the request
@@ -104,13 +88,6 @@ class Response:
     warnings: Sequence[str] = ()
     details: Json | None = None
 
-    def __post_init__(self) -> None:
-        # An API server treats a value of the wrong type as a failed call, and might then admit the object.
-        if not isinstance(self.message, str):
-            raise TypeError(f"message: expected a string, got {self.message!r}")
-        if isinstance(self.warnings, str) or not all(isinstance(warning, str) for warning in self.warnings):
-            raise TypeError(f"warnings: expected a list of strings, got {self.warnings!r}")
-
 
 Handler = Callable[[Request], Response]
 
@@ -130,10 +107,7 @@ def deny(message: str, *, code: int = 403, details: Json | None = None, warnings
     :param code: an HTTP status from 400 to 599
     :param details: those of the Status, such as its causes
     :param warnings: short messages, which the client receives as `Warning` headers
-    :raises ValueError: `code` is outside that range
     """
-    if not (isinstance(code, int) and 400 <= code < 600):
-        raise ValueError(f"code: expected an HTTP status from 400 to 599, got {code!r}")
     return Response(allowed=False, message=message, code=code, details=details, warnings=warnings)
 
 
@@ -144,10 +118,7 @@ def patch(changed: Json, *, warnings: Sequence[str] = ()) -> Response:
 
     :param changed: the whole object; the JSON patch is computed from it
     :param warnings: short messages, which the client receives as `Warning` headers
-    :raises TypeError: `changed` is not a dict
     """
-    if not isinstance(changed, dict):
-        raise TypeError(f"changed: expected the whole object as a dict, got {brief_repr(changed)}")
     return Response(allowed=True, object=changed, warnings=warnings)
 
 

@@ -12,8 +12,6 @@ from pysedna.admission.server import AdmissionServer
 from pysedna.controller import ControllerError, Manager
 from pysedna.controller.manager.manager import runtime_of
 
-__all__ = ["serve_webhooks", "server_for"]
-
 
 @contextmanager
 def serve_webhooks(manager: Manager, certificate: Certificate, *, address: str = ":9443") -> Iterator[int]:

@@ -18,17 +18,16 @@ from informers.redaction import redact_record
 from pysedna.admission.certificate import Certificate
 from pysedna.admission.conversion import review_conversion
 from pysedna.admission.metrics import AdmissionMetrics, CollectorRegistry
-from pysedna.admission.review import Handler, Request, Response, decode, decode_uid, deny, encode
+from pysedna.admission.review import Handler, Request, decode, decode_uid, deny, encode
 from pysedna.controller.webhooks.conversion import CONVERSION_PATH, Conversion
 from pysedna.serving.addresses import parse_address
 from pysedna.serving.connections import Limits
 from pysedna.serving.http import HttpServer, activate, text_error
 from pysedna.serving.json_size import check_decoded_size, decoded_size
 
-__all__ = ["AdmissionServer"]
-
 # A review contains the object twice, and the API server accepts requests of up to 3 MiB.
 _LIMITS = Limits(connections=128, buffered_bytes=16 << 20, body_bytes=7 << 20)
+_MAX_DECODED = 32 << 20  # bytes; a review whose objects would take more memory is denied without calling the handler
 _THREADS = 32
 _SMALL_BODY, _SMALL_DECODED = 64 << 10, 512 << 10  # bytes; larger reviews are handled one at a time
 
@@ -48,8 +47,7 @@ class AdmissionServer:
         `patch(...)`. If one raises, the request is denied, whatever the failure policy of the webhook is.
     :param conversions: if there are any, ConversionReviews are answered at /convert
     :param registry: where to export the metrics, for example `manager.registry`; two servers cannot share one
-    :param max_decoded_bytes: a review whose objects would take more memory is denied without calling the handler
-    :raises ValueError: the address or a path is malformed
+    :raises ValueError: the address is malformed
     """
 
     def __init__(
@@ -60,18 +58,13 @@ class AdmissionServer:
         *,
         conversions: Sequence[Conversion] = (),
         registry: CollectorRegistry | None = None,
-        max_decoded_bytes: int = 32 << 20,
     ) -> None:
-        wrong = [path for path in handlers if not path.startswith("/")]
-        if wrong:
-            raise ValueError(f"handlers: expected paths such as '/validate', got {wrong[0]!r}")
         self._address = parse_address(address)
         self._certificate = certificate
         self._reviewers = {path: partial(self._review, path, handler) for path, handler in handlers.items()}
         if conversions:
-            self._reviewers[CONVERSION_PATH] = partial(review_conversion, conversions, max_decoded_bytes)
+            self._reviewers[CONVERSION_PATH] = partial(review_conversion, conversions, _MAX_DECODED)
         self._metrics = AdmissionMetrics(registry if registry is not None else CollectorRegistry(), self._reviewers)
-        self._max_decoded_bytes = max_decoded_bytes
         self._server: HttpServer | None = None
 
     @property
@@ -141,7 +134,7 @@ class AdmissionServer:
     def _review(self, path: str, handler: Handler, body: bytes) -> tuple[str, bytes]:
         uid = decode_uid(body)
         try:
-            check_decoded_size(body, self._max_decoded_bytes)
+            check_decoded_size(body, _MAX_DECODED)
         except ValueError as error:
             # Not an HTTP error: with the failure policy Ignore, padding an object would get it past the webhook.
             denial = deny(f"the object is too large for the webhook: {error}", code=413)
@@ -187,8 +180,6 @@ def _decide(path: str, handler: Handler, request: Request, body: bytes) -> tuple
     """Return the result for the metrics, and the AdmissionReview with the decision of `handler`."""
     try:
         response = handler(request)
-        if not isinstance(response, Response):
-            raise TypeError(f"expected allow(...), deny(...) or patch(...) from the handler, got {response!r}")
         return "allowed" if response.allowed else "denied", encode(body, request.uid, response)
     except BaseException as error:  # noqa: BLE001 - also SystemExit, which would end the connection without an answer
         # An HTTP error would count as an unreachable webhook, and the failure policy might then admit the object.

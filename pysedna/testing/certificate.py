@@ -8,8 +8,6 @@ from pathlib import Path
 
 from informers.private_files import trusted_path, write_private
 
-__all__ = ["self_signed"]
-
 
 def self_signed(directory: Path, *hosts: str) -> tuple[Path, Path]:
     """Create a certificate that is valid for 30 days, and its key. Return both files.

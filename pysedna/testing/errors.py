@@ -9,16 +9,6 @@ ControlPlaneError
 └── SettingError            (also ValueError) an environment variable has an invalid value
 """
 
-__all__ = [
-    "BinariesMissingError",
-    "ControlPlaneError",
-    "ExternalClusterError",
-    "InstallError",
-    "ServerNotRunningError",
-    "ServerStartError",
-    "SettingError",
-]
-
 
 class ControlPlaneError(Exception):
     """Base class of the exceptions that the control plane raises itself."""

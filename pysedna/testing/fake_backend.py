@@ -39,8 +39,6 @@ from pysedna.apiserver.store.naming import metadata_problems
 from workqueue.clock import Clock
 from workqueue.fork import after_fork
 
-__all__ = ["Action", "FakeBackend"]
-
 SERVER = "fake://store"
 _VERBS = ("create", "delete", "deletecollection", "get", "list", "patch", "update", "watch")
 

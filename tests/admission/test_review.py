@@ -144,36 +144,12 @@ def test_any_exception_in_a_handler_rejects_the_request(
     assert type(error).__name__ in response["status"]["message"]
 
 
-@pytest.mark.parametrize(
-    ("answer", "message"),
-    [
-        (lambda: deny(ValueError("no")), "message: expected a string, got ValueError('no')"),  # type: ignore[arg-type]
-        (lambda: allow(warnings="old"), "warnings: expected a list of strings, got 'old'"),
-        (lambda: allow(warnings=[None]), "warnings: expected a list of strings, got [None]"),  # type: ignore[list-item]
-        (lambda: patch(None), "changed: expected the whole object as a dict, got None"),  # type: ignore[arg-type]
-    ],
-)
-def test_a_decision_with_a_value_of_the_wrong_type_rejects_the_request(
-    certificate: Certificate, answer: Any, message: str, caplog: pytest.LogCaptureFixture
+def test_a_patch_without_an_object_rejects_the_request(
+    certificate: Certificate, caplog: pytest.LogCaptureFixture
 ) -> None:
-    response = ask(certificate, lambda request: answer())
+    response = ask(certificate, lambda request: patch({}), operation="DELETE", object=None)
     assert not response["allowed"]
-    assert f"TypeError: {message}" in caplog.text
-
-
-@pytest.mark.parametrize(
-    ("answer", "members", "message"),
-    [
-        (None, {}, r"expected allow(...), deny(...) or patch(...) from the handler, got None"),
-        (patch({}), {"operation": "DELETE", "object": None}, "DELETE has no object to change"),
-    ],
-)
-def test_an_invalid_handler_result_rejects_the_request(
-    certificate: Certificate, answer: Any, members: Json, message: str, caplog: pytest.LogCaptureFixture
-) -> None:
-    response = ask(certificate, lambda request: answer, **members)
-    assert not response["allowed"]
-    assert message in caplog.text
+    assert "DELETE has no object to change" in caplog.text
 
 
 @pytest.mark.parametrize("text", [b"", b"{", b"[]", b"{}", b'{"request": {}}', b'{"request": "\xff"}', b"[" * 100_000])
@@ -182,13 +158,6 @@ def test_anything_but_a_review_is_an_error_of_the_caller(certificate: Certificat
     status, _, answer = server.respond("/a", text)
     assert status == 400
     assert answer.startswith(b"expected an AdmissionReview: ")
-
-
-def test_mistakes_in_the_arguments_are_named(certificate: Certificate) -> None:
-    with pytest.raises(ValueError, match="expected an HTTP status from 400 to 599, got 200"):
-        deny("no", code=200)
-    with pytest.raises(ValueError, match="expected paths such as '/validate', got 'validate'"):
-        AdmissionServer("127.0.0.1:0", certificate, {"validate": lambda request: allow()})
 
 
 def test_an_object_that_expands_too_much_is_denied_whatever_the_failure_policy(certificate: Certificate) -> None:
