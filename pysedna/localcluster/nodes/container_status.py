@@ -26,14 +26,14 @@ def waiting_status(container: Mapping[str, Any], reason: str) -> Json:
     }
 
 
-def stop(status: Json, now: float, code: int = KILLED) -> Json:
-    """The status of a container after its pod was stopped: one that was running exits with `code`."""
+def stop(status: Json, now: float) -> Json:
+    """The status of a container after its pod was stopped: one that was running exits with `KILLED`."""
     if "terminated" in status["state"]:
         return status
     started = status["state"].get("running", {}).get("startedAt")
     if started is None and status.get("lastState", {}).get("terminated"):
         return {**status, "state": status["lastState"], "ready": False, "started": False}
-    ended = terminated_state(status, code if started else KILLED, started or rfc3339(now), now)
+    ended = terminated_state(status, KILLED, started or rfc3339(now), now)
     return {**status, "state": {"terminated": ended}, "ready": False, "started": False}
 
 

@@ -9,8 +9,6 @@ import math
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
-from pysedna.localcluster.nodes.container_status import KILLED
-
 PREFIX = "simulate.pysedna.io/"
 KUBELET_VERSIONS = {"simulated": "v1.0.0-simulated", "process": "v1.0.0-process"}
 """The kubelet versions in the status of our nodes, by container runtime. They distinguish them from real ones."""
@@ -25,8 +23,6 @@ class NodeOptions:
         other pod forever.
     :param exit_code: the code that it then exits with.
     :param stop_seconds: seconds that a deleted pod takes to stop, unless its grace period is shorter.
-    :param stop_exit_code: the exit code of a container that is stopped.
-    :param evict_seconds: seconds from the start of a pod until the node evicts it; None never does.
     :param init_seconds: seconds that an init container runs.
     :param init_exit_code: the exit code of init containers.
     :param backoff_base: seconds before the second restart, doubled for each further one. As in a kubelet, the first
@@ -39,8 +35,6 @@ class NodeOptions:
     run_seconds: float | None = None
     exit_code: int = 0
     stop_seconds: float = 0.05
-    stop_exit_code: int = KILLED
-    evict_seconds: float | None = None
     init_seconds: float = 0.0
     init_exit_code: int = 0
     backoff_base: float = 10.0
@@ -53,11 +47,11 @@ class NodeOptions:
         :param annotations: such as ``{"simulate.pysedna.io/run-seconds": "5"}``. Invalid values are ignored.
         """
         changes: dict[str, float | None] = {}
-        for name in ("start-seconds", "run-seconds", "stop-seconds", "init-seconds", "evict-seconds"):
+        for name in ("start-seconds", "run-seconds", "stop-seconds", "init-seconds"):
             seconds = _number(annotations.get(PREFIX + name))
             if seconds is not None and seconds >= 0:
                 changes[name.replace("-", "_")] = seconds
-        for name in ("exit-code", "init-exit-code", "stop-exit-code"):
+        for name in ("exit-code", "init-exit-code"):
             code = _number(annotations.get(PREFIX + name))
             if code is not None and 0 <= code <= 255 and code == int(code):
                 changes[name.replace("-", "_")] = int(code)

@@ -20,7 +20,6 @@ from pysedna.localcluster.nodes.pod_status import (
     initial_status,
     is_finished,
     is_removable,
-    mark_evicted,
     summary,
 )
 
@@ -54,14 +53,7 @@ def sync_pod(
         timestamps = {"stop": now, **timestamps}
         until = _grace_deadline(pod, now, options, timestamps)
         if until <= now:
-            return SyncResult(
-                final_status(status, spec, now, options.stop_exit_code), None, is_removable(metadata), timestamps
-            )
-    elif options.evict_seconds is not None:
-        timestamps = {"pod/start": now, **timestamps}
-        until = timestamps["pod/start"] + options.evict_seconds
-        if until <= now:
-            return SyncResult(mark_evicted(final_status(status, spec, now, options.stop_exit_code), now))
+            return SyncResult(final_status(status, spec, now), None, is_removable(metadata), timestamps)
     else:
         until = None
     status, wake, timestamps = _containers(status, pod, now, options, timestamps)

@@ -100,23 +100,14 @@ def _is_initialized(container: Json, *, sidecar: bool) -> bool:
     return bool(container.get("started")) if sidecar else c.exit_code(container) == 0
 
 
-def final_status(status: Json, spec: Mapping[str, Any], now: float, exit_code: int = c.KILLED) -> Json:
-    """The status of a pod that was stopped. `exit_code`: of the containers that were still running."""
+def final_status(status: Json, spec: Mapping[str, Any], now: float) -> Json:
+    """The status of a pod that was stopped."""
     for name in (INIT, "containerStatuses"):
         if name in status:
-            status = {**status, name: [c.stop(container, now, exit_code) for container in status[name]]}
+            status = {**status, name: [c.stop(container, now) for container in status[name]]}
     codes = [c.exit_code(container) for container in status["containerStatuses"]]
     phase = "Failed" if any(codes) else "Succeeded"
     return _conditions({**status, "phase": phase}, spec, now)
-
-
-def mark_evicted(status: Json, now: float) -> Json:
-    """The status with the marks of a node-pressure eviction. The phase still follows from the exit codes."""
-    message = "The node was low on resource: memory."
-    conditions = set_condition(
-        status["conditions"], "DisruptionTarget", True, reason="TerminationByKubelet", message=message, now=rfc3339(now)
-    )
-    return {**status, "conditions": conditions}
 
 
 def summary(status: Json, spec: Mapping[str, Any], now: float) -> Json:

@@ -287,13 +287,6 @@ def test_several_containers_end_a_pod_together() -> None:
     assert life.phase == "Succeeded"
 
 
-@pytest.mark.parametrize(("code", "phase"), [("0", "Succeeded"), ("143", "Failed")])
-def test_the_phase_of_an_evicted_pod_follows_from_its_exit_code(code: str, phase: str) -> None:
-    life = Life(pod(annotations={PREFIX + "evict-seconds": "5", PREFIX + "stop-exit-code": code})).at(0).at(1)
-    assert (life.phase, life.wake) == ("Running", 5.0)
-    assert (life.at(5).phase, life.conditions["DisruptionTarget"], life.last.remove) == (phase, "True", False)
-
-
 @pytest.mark.parametrize(
     ("owner", "annotation", "ends"),
     [
