@@ -147,14 +147,13 @@ class LocalCluster:
     def _start_controllers(self, client: Client) -> None:
         from pysedna.apiserver.garbage.object_graph import ObjectGraph
         from pysedna.controller import Manager
-        from pysedna.localcluster.controllers import NodeOptions, setup_cluster_nodes, setup_controllers
+        from pysedna.localcluster.controllers import setup_controllers, setup_nodes
         from pysedna.localcluster.volume_provisioner import setup_provisioner
 
         # The server is on this machine and has few clients, so informers reconnect at once after an interruption.
         reconnect = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.5))
         manager = Manager(client, name="localcluster", http=None, reflector_config=reconnect)
         simulated = [name for name in self._nodes if name not in self._process_names]
-        options = self._node_options or NodeOptions()
         if server := self._server:
 
             def index_objects() -> ObjectGraph:
@@ -165,7 +164,7 @@ class LocalCluster:
             setup_controllers(manager, server.call(index_objects))
         else:
             setup_provisioner(manager)
-        setup_cluster_nodes(manager, nodes=simulated, options=options, process_nodes=self._process_nodes)
+        setup_nodes(manager, simulated, self._node_options, process_nodes=self._process_nodes)
         self._controllers = threading.Thread(
             target=manager.run, args=(self._stop_controllers,), name="localcluster-controllers", daemon=True
         )

@@ -16,12 +16,12 @@ from pysedna.localcluster.controllers.namespaces import setup_namespaces
 from pysedna.localcluster.controllers.workloads import setup_workloads
 from pysedna.localcluster.nodes.node_keeper import register_nodes
 from pysedna.localcluster.nodes.node_options import NodeOptions
-from pysedna.localcluster.nodes.simulated_nodes import setup_nodes, setup_simulation, simulated_node
+from pysedna.localcluster.nodes.simulated_nodes import setup_simulation, simulated_node
 
 if TYPE_CHECKING:
     from pysedna.localcluster.processes.nodes import ProcessNodes
 
-__all__ = ["NodeOptions", "setup_cluster_nodes", "setup_controllers", "setup_nodes"]
+__all__ = ["NodeOptions", "setup_controllers", "setup_nodes"]
 
 
 def setup_controllers(manager: Manager, graph: ObjectGraph) -> None:
@@ -35,16 +35,24 @@ def setup_controllers(manager: Manager, graph: ObjectGraph) -> None:
     setup_workloads(manager)
 
 
-def setup_cluster_nodes(
-    manager: Manager, *, nodes: Sequence[str], options: NodeOptions, process_nodes: ProcessNodes | None
+def setup_nodes(
+    manager: Manager,
+    nodes: Sequence[str],
+    options: NodeOptions | None = None,
+    *,
+    process_nodes: ProcessNodes | None = None,
 ) -> None:
-    """Add nodes of both types and their common scheduler.
+    """Add nodes and their scheduler to a cluster, embedded or real.
+
+    The Node objects are created when the manager starts and deleted when it stops, unless they existed before. Pods
+    without a node are distributed over the nodes that they fit on.
 
     :param manager: runs them.
     :param nodes: the names of the simulated nodes.
     :param options: how these run their pods, and how often all nodes send a heartbeat.
     :param process_nodes: the nodes that run pods as processes, if any.
     """
+    options = options or NodeOptions()
     own_nodes = [simulated_node(name) for name in nodes]
     if process_nodes is not None:
         own_nodes += process_nodes.own_nodes

@@ -9,13 +9,12 @@ import itertools
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
-from types import MappingProxyType
 
 from informers import Event, Lister, Object, ObjectKey
 from informers.errors import ConflictError, NotFoundError
 from informers.kinds import POD
 from pysedna.controller import Context, Manager, Result
-from pysedna.localcluster.nodes.node_keeper import OwnNode, node_labels, register_nodes
+from pysedna.localcluster.nodes.node_keeper import OwnNode, node_labels
 from pysedna.localcluster.nodes.node_options import NodeOptions
 from pysedna.localcluster.nodes.pod_lifecycle import sync_pod
 from pysedna.localcluster.statuses import write_pod_status
@@ -24,35 +23,9 @@ HOST_IP = "127.0.0.1"
 _SOON = 0.05
 
 
-def setup_nodes(
-    manager: Manager,
-    nodes: Sequence[str],
-    options: NodeOptions | None = None,
-    *,
-    labels: Mapping[str, Mapping[str, str]] | None = None,
-) -> None:
-    """Add simulated nodes to a cluster, embedded or real.
-
-    The Node objects are created when the manager starts and deleted when it stops, unless they existed before. Pods
-    without a node are distributed over the nodes that they fit on.
-
-    :param manager: runs the nodes and their scheduler.
-    :param nodes: the names of the nodes.
-    :param options: how their containers behave.
-    :param labels: additional labels by node name.
-    """
-    if not nodes:
-        return
-    options = options if options is not None else NodeOptions()
-    more = labels or {}
-    own = [simulated_node(name, more.get(name, {})) for name in nodes]
-    register_nodes(manager, own, heartbeat_seconds=options.heartbeat_seconds)
-    setup_simulation(manager, nodes, options)
-
-
-def simulated_node(name: str, labels: Mapping[str, str] = MappingProxyType({})) -> OwnNode:
-    """The description of a simulated node with these additional labels."""
-    labels = {**node_labels(name), "simulate.pysedna.io/node": "true", **labels}
+def simulated_node(name: str) -> OwnNode:
+    """The description of a simulated node."""
+    labels = {**node_labels(name), "simulate.pysedna.io/node": "true"}
     return OwnNode(name, labels, HOST_IP, "simulated", "simulated")
 
 
