@@ -42,7 +42,7 @@ class LocalCluster:
 
     :param control_plane: with ``"real"``, the same nodes join a real etcd, kube-apiserver and kube-controller-manager
         (see `pysedna.testing.ControlPlane`). The options of the embedded API server are then refused: `host`, `port`,
-        `state`, `history_limit`, `bookmark_interval` and `stall`.
+        `state` and `stall`.
     :param host: the address to listen on. Everyone who can connect to it has full access.
     :param port: the TCP port; 0 takes a free one.
     :param state: an SQLite file that keeps all objects across restarts. By default they are only in memory.
@@ -51,8 +51,6 @@ class LocalCluster:
     :param node_options: how nodes simulate their pods.
     :param processes: the names of the nodes that run pods as processes of this machine instead, or True for all nodes.
     :param process_options: how these nodes run their pods.
-    :param history_limit: the number of events that watches can resume from.
-    :param bookmark_interval: seconds between the bookmarks of a watch.
     :param stall: seconds after which a client that does not read its watch is disconnected.
     :raises ValueError: if the name of a node is invalid, repeated or unknown, or options contradict each other.
     """
@@ -69,16 +67,12 @@ class LocalCluster:
         node_options: NodeOptions | None = None,
         processes: bool | Sequence[str] = False,
         process_options: ProcessOptions | None = None,
-        history_limit: int = 10_000,
-        bookmark_interval: float = 10.0,
         stall: float = 30.0,
     ) -> None:
         self._options: dict[str, Any] = {
             "host": host,
             "port": port,
             "state": state,
-            "history_limit": history_limit,
-            "bookmark_interval": bookmark_interval,
             "stall": stall,
         }
         _check_control_plane(control_plane, self._options)

@@ -24,7 +24,6 @@ def serve() -> Iterator[Callable[..., Api]]:
         def start(
             *,
             state: Path | None = None,
-            history_limit: int = 10_000,
             bookmark_interval: float = 10.0,
             stall: float = 30.0,
             port: int = 0,
@@ -33,7 +32,6 @@ def serve() -> Iterator[Callable[..., Api]]:
                 host="127.0.0.1",
                 port=port,
                 state=state,
-                history_limit=history_limit,
                 bookmark_interval=bookmark_interval,
                 stall=stall,
             )

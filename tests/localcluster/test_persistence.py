@@ -32,7 +32,7 @@ DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 SERVER = """
 import sys, threading
 from pysedna.localcluster.http.server import ApiServer
-server = ApiServer(host="127.0.0.1", port=0, state=sys.argv[1], history_limit=1000, bookmark_interval=10, stall=30)
+server = ApiServer(host="127.0.0.1", port=0, state=sys.argv[1], stall=30)
 server.start()
 print(server.address, flush=True)
 threading.Event().wait()

@@ -46,9 +46,8 @@ class ApiServer:
         host: str,
         port: int,
         state: str | Path | None,
-        history_limit: int,
-        bookmark_interval: float,
         stall: float,
+        bookmark_interval: float = 10.0,
         first_version: int = 1,
         pod_access: PodAccess | None = None,
     ) -> None:
@@ -58,12 +57,7 @@ class ApiServer:
         self.listeners: list[Callable[[Event], None]] = [self._hub.on_commit]
         """Called on the server's thread after each write."""
         self._state = StateFile(state, first_version=first_version) if state is not None else None
-        self.backend = Registry(
-            state=self._state,
-            committed=self._on_commit,
-            history_limit=history_limit,
-            first_version=first_version,
-        )
+        self.backend = Registry(state=self._state, committed=self._on_commit, first_version=first_version)
         self._handlers = Handlers(
             self.backend, self._hub, bookmark_interval=bookmark_interval, stall=stall, pod_access=pod_access
         )
