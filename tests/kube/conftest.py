@@ -21,6 +21,7 @@ import pytest
 
 from pysedna.testing import ControlPlane
 from tests.kube.go_programs import go
+from tests.kube.serving_certificate import serving_certificate
 from workqueue import (
     AsyncWorkQueue,
     BucketRateLimiter,
@@ -86,7 +87,7 @@ def refusing_webhook(control_plane: ControlPlane) -> Iterator[str]:
     """The address of a webhook that serves with the API server's own certificate, and refuses with 429."""
     with ThreadingHTTPServer(("127.0.0.1", 0), _Refusal) as server:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(control_plane.certificate, control_plane.private_key)
+        context.load_cert_chain(*serving_certificate(control_plane))
         server.socket = context.wrap_socket(server.socket, server_side=True)
         thread = threading.Thread(target=server.serve_forever, name="webhook")
         thread.start()

@@ -22,7 +22,8 @@ from informers.errors import (
     TlsError,
 )
 from informers.objects.views import Json
-from pysedna.testing import ControlPlane, ExternalClusterError, ServerNotRunningError, Settings
+from pysedna.testing import ControlPlane, ExternalClusterError, ServerNotRunningError, Settings, install_webhooks
+from tests.kube.serving_certificate import serving_certificate
 from tests.support.waiting import TIMEOUT, eventually
 
 pytestmark = pytest.mark.kube
@@ -156,8 +157,9 @@ def test_a_webhook_of_a_service_is_served_by_the_test(
     control_plane: ControlPlane, own_namespace: str, refusing_webhook: str
 ) -> None:
     configuration = webhook_configuration(own_namespace, {"namespace": "default", "name": "any", "path": "/check"})
+    authority = serving_certificate(control_plane)[0].read_bytes()
     for _ in range(2):  # the second replaces the first
-        control_plane.install_webhooks([configuration], url=refusing_webhook)
+        install_webhooks(control_plane.client, [configuration], url=refusing_webhook, authority=authority)
     kind = control_plane.client.resource("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration")
     try:
         config_map = {"metadata": {"generateName": "a-", "namespace": own_namespace}}
@@ -228,13 +230,6 @@ def test_the_controllers_resume_after_a_restart(plane: ControlPlane) -> None:
     plane.client.resource("v1", "Namespace").create({"metadata": {"name": name}})
     accounts = plane.client.resource("v1", "ServiceAccount")
     accounts.wait_until(ObjectKey(name, "default"), lambda one: one is not None, timeout=TIMEOUT)
-
-
-def test_logs_are_read_by_name(plane: ControlPlane) -> None:
-    assert len(plane.log(lines=3).splitlines()) == 3
-    assert plane.log("kube-controller-manager")
-    with pytest.raises(KeyError):
-        plane.log("kubelet")
 
 
 @pytest.fixture

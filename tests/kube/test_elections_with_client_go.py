@@ -22,8 +22,9 @@ import pytest
 
 from informers import NotFoundError, ObjectKey
 from leaderelection import Config
-from pysedna.testing import ControlPlane
+from pysedna.testing import ControlPlane, install_webhooks
 from pysedna.testing.control_plane.users import User
+from tests.kube.serving_certificate import serving_certificate
 from tests.leaderelection.election_runs.candidate import Options
 from tests.leaderelection.election_runs.judge import judge
 from tests.leaderelection.election_runs.log import PATIENCE, Log, Reader
@@ -211,7 +212,7 @@ def throttle(plane: ControlPlane, namespace: str, user: User, webhook: str) -> N
         "clientConfig": {"service": {"namespace": "default", "name": "any"}},
     }
     configuration = {"apiVersion": WEBHOOK[0], "kind": WEBHOOK[1], "metadata": {"name": namespace}, "webhooks": [hook]}
-    plane.install_webhooks([configuration], url=webhook)
+    install_webhooks(plane.client, [configuration], url=webhook, authority=serving_certificate(plane)[0].read_bytes())
 
 
 def test_leaders_never_overlap_and_failover_is_in_time(

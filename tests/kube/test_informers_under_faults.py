@@ -22,6 +22,7 @@ from informers.cache.backoff import BackoffConfig
 from informers.errors import InformersError
 from informers.testing import HistoryChecker
 from pysedna.testing import ControlPlane
+from tests.kube.serving_certificate import serving_certificate
 from tests.support.waiting import TIMEOUT, eventually
 
 pytestmark = [pytest.mark.kube, pytest.mark.slow]
@@ -202,12 +203,13 @@ def test_an_informer_follows_a_server_that_has_a_new_authority(own_control_plane
     informer.start()
     informer.wait_for_sync(PATIENCE)
     plane.kill_api_server()
-    plane.certificate.unlink()
-    plane.private_key.unlink()
+    certificate, key = serving_certificate(plane)
+    certificate.unlink()
+    key.unlink()
     plane.restart_api_server()  # it makes others
     kubeconfig = Path(plane.kubeconfig)
     config = json.loads(kubeconfig.read_text())
-    authority = base64.b64encode(plane.certificate.read_bytes()).decode()
+    authority = base64.b64encode(certificate.read_bytes()).decode()
     config["clusters"][0]["cluster"]["certificate-authority-data"] = authority
     kubeconfig.write_text(json.dumps(config))
     with Client.from_kubeconfig(kubeconfig) as client:

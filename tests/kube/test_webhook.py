@@ -18,7 +18,7 @@ from informers import yaml
 from pysedna.admission import Certificate
 from pysedna.admission.server import AdmissionServer
 from pysedna.cli.webhook import handlers
-from pysedna.testing import ControlPlane, self_signed
+from pysedna.testing import ControlPlane, install_webhooks, self_signed
 from qrm.ceilings import Ceilings
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY
 from qrm.webhook import Rules
@@ -76,7 +76,8 @@ def install(
     def install(policy: str) -> None:
         documents = yaml.load_all(printed(pair, "--failure-policy", policy))
         configuration = next(document for document in documents if document["kind"] == CONFIGURATION[1])
-        control_plane.install_webhooks([configuration], url=f"https://127.0.0.1:{webhook.port}", authority=pair[0])
+        url, authority = f"https://127.0.0.1:{webhook.port}", Path(pair[0]).read_bytes()
+        install_webhooks(control_plane.client, [configuration], url=url, authority=authority)
         deadline = time.monotonic() + TIMEOUT
         said = ""
         while "is not allowed" not in said:  # it takes effect a moment later

@@ -14,7 +14,7 @@ from typing import Any
 from informers.private_files import make_trusted_directory
 from informers.rest.client import Client
 from pysedna.testing.control_plane.binaries import find_binaries
-from pysedna.testing.control_plane.install import install_crds, install_webhooks
+from pysedna.testing.control_plane.install import install_crds
 from pysedna.testing.control_plane.servers import CONTROLLERS, Servers
 from pysedna.testing.control_plane.settings import PROGRAMS, Settings
 from pysedna.testing.control_plane.users import Rule, User, create_user, delete_user
@@ -160,19 +160,6 @@ class ControlPlane:
             raise ServerNotRunningError("the control plane is not running")
         return self._folder
 
-    @property
-    def certificate(self) -> Path:
-        """The PEM file with the API server's certificate for 127.0.0.1, followed by the authority that signed it.
-
-        A webhook in the tests can use it too, together with `private_key`. `install_webhooks` trusts it by default.
-        """
-        return self._own_servers("use the certificate").certificate
-
-    @property
-    def private_key(self) -> Path:
-        """The PEM file with the private key of `certificate`."""
-        return self._own_servers("use the private key").private_key
-
     def install_crds(self, definitions: Iterable[Mapping[str, Any]]) -> None:
         """Create or replace CustomResourceDefinitions. They are served when this returns.
 
@@ -181,20 +168,6 @@ class ControlPlane:
         :raises ServerStartError: they are not served in time
         """
         install_crds(self.client, definitions, timeout=self._settings.start_timeout)
-
-    def install_webhooks(
-        self, configurations: Iterable[Mapping[str, Any]], *, url: str, authority: str | Path | bytes | None = None
-    ) -> None:
-        """Create or replace Mutating- and ValidatingWebhookConfigurations. They take effect shortly afterwards.
-
-        :param configurations: complete manifests
-        :param url: ``https://HOST:PORT`` of the webhook. It replaces every ``clientConfig.service``, whose path is
-            kept, because services have no endpoints here.
-        :param authority: PEM data or file to verify the webhook with; by default `certificate`
-        :raises ApiError: a configuration is refused
-        """
-        pem = authority if isinstance(authority, bytes) else Path(authority or self.certificate).read_bytes()
-        install_webhooks(self.client, configurations, url=url, authority=pem)
 
     def add_user(self, name: str, *, rules: Sequence[Rule], namespace: str | None = None) -> User:
         """Add a service account whose token expires after a day. Its permissions apply when this returns.
@@ -253,16 +226,6 @@ class ControlPlane:
     def drop_watches(self) -> None:
         """End all open watches, by restarting the API server."""
         self.restart_api_server()
-
-    def log(self, server: str = "kube-apiserver", *, lines: int = 50) -> str:
-        """Return the end of a server's log.
-
-        :param server: ``etcd``, ``kube-apiserver`` or ``kube-controller-manager``
-        :param lines: how many lines at most
-        """
-        servers = self._own_servers("read logs")
-        processes = (servers.etcd, servers.api_server, servers.controller_manager)
-        return {process.name: process for process in processes}[server].log_tail(lines)
 
     def _programs(self) -> Sequence[str]:
         return PROGRAMS if self._controllers else PROGRAMS[:2]

@@ -92,9 +92,9 @@ class Server:
         """The exit status as in a shell (137: killed); None while the program runs and before its first start."""
         return None if self._process is None else self._process.poll()
 
-    def log_tail(self, lines: int = _LOG_LINES) -> str:
+    def log_tail(self) -> str:
         """The last lines of the log since the last start."""
-        return "\n".join(self.log_since_start().splitlines()[-lines:])
+        return "\n".join(self.log_since_start().splitlines()[-_LOG_LINES:])
 
     def log_since_start(self) -> str:
         """The log since the last start."""

@@ -89,11 +89,6 @@ class Servers:
         """The certificate of the API server, followed by the authority that signed it."""
         return self._directory / "certificates" / "apiserver.crt"
 
-    @property
-    def private_key(self) -> Path:
-        """The private key of `certificate`."""
-        return self._directory / "certificates" / "apiserver.key"
-
     def start(self) -> None:
         """Start all servers and block until they are ready. Raises ServerStartError.
 
