@@ -133,6 +133,7 @@ def _silenced(output: io.StringIO) -> Iterator[None]:
 
 
 def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple[list["Preview"], list[str]]:
+    from informers import ForbiddenError
     from pysedna.controller import ControllerError, Manager
     from pysedna.controller.diff.guard import restrict_process
     from pysedna.controller.diff.runner import Runner
@@ -140,6 +141,10 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
     restrict_process(dry_run, allow_side_effects=options.allow_side_effects)
     module, name = ControllerModule(options.controller), options.name or options.controller.default_name
     with connect(options.kubeconfig, options.context) as client:
+        # A misspelled namespace lists no objects, which would look like "no changes". So let NotFoundError through.
+        for namespace in options.namespaces:
+            with contextlib.suppress(ForbiddenError):  # an operator rarely has the permission to read namespaces
+                client.resource("v1", "Namespace").get(namespace)
         manager = Manager(client, name=name, namespaces=options.namespaces or None, http=None)
         module.add_to(manager)
         runner = Runner(manager, dry_run, lifespans=options.allow_side_effects)

@@ -186,3 +186,9 @@ def test_only_a_complete_preview_without_changes_exits_with_0(
     result = operator.diff({name: "None"}, tail=tail)
     assert result.returncode == code
     assert text in result.stdout + result.stderr
+
+
+def test_a_namespace_that_does_not_exist_is_an_error(operator: Operator) -> None:
+    result = operator.diff({}, "--namespace=defualt")
+    assert result.returncode == 2
+    assert 'namespaces "defualt" not found' in result.stderr
