@@ -29,18 +29,10 @@ from informers.testing.fake_watch import FakeWatch, bookmark
 from informers.testing.version_log import Revision, VersionLog, WriteType
 from workqueue.clock import Clock, MonotonicClock
 
-__all__ = ["FakeListWatch", "Fault", "RecordedRequest"]
+__all__ = ["FakeListWatch", "Fault"]
 
 Verb = Literal["list", "watch"]
 Items = Sequence[Revision]
-
-
-@dataclass(frozen=True, slots=True)
-class RecordedRequest:
-    """One request to the source: the verb, and the options that were not None."""
-
-    verb: Verb
-    options: Mapping[str, Any]
 
 
 @dataclass(slots=True)
@@ -112,7 +104,6 @@ class FakeListWatch(ListWatch):
         self._snapshots: dict[str, tuple[int, Items]] = {}
         self._streams: list[FakeWatch] = []
         self._faults = _Faults()
-        self._requests: list[RecordedRequest] = []
         for obj in objects:
             self.add(obj)
 
@@ -199,12 +190,6 @@ class FakeListWatch(ListWatch):
         with self._condition:
             self._faults.errors[verb].extend([error] * times)
 
-    def clear_failures(self) -> None:
-        """Cancel the failures planned with `fail_next`."""
-        with self._condition:
-            for errors in self._faults.errors.values():
-                errors.clear()
-
     def inject(self, fault: Fault) -> None:
         """Simulate a fault.
 
@@ -232,13 +217,6 @@ class FakeListWatch(ListWatch):
                 stream.catch_up()
             self._condition.notify_all()
 
-    def bookmark(self) -> None:
-        """Send a bookmark with the current version to all open watches that accept bookmarks."""
-        with self._condition:
-            for stream in self._streams:
-                stream.push(bookmark(self._version))
-            self._condition.notify_all()
-
     # ---- reading
 
     def objects(self) -> dict[ObjectKey, Object]:
@@ -247,50 +225,10 @@ class FakeListWatch(ListWatch):
             found = ((stored.key, stored.decode()) for stored in self._log.current.values())
             return {key: obj for key, obj in found if obj is not None}
 
-    def poisoned(self) -> Sequence[ObjectKey]:
-        """Return the keys of poisoned objects."""
-        with self._condition:
-            return [stored.key for stored in self._log.current.values() if stored.decode() is None]
-
-    def __contains__(self, key: object) -> bool:
-        """Whether an object with this key ("ns/name" or `ObjectKey`) exists, poisoned or not."""
-        with self._condition:
-            return isinstance(key, str | ObjectKey) and self._log.current.get(as_key(key)) is not None
-
     @property
     def resource_version(self) -> str:
         """The version of the last write."""
         return str(self._version)
-
-    @property
-    def open_watches(self) -> int:
-        """Number of open watches."""
-        with self._condition:
-            return len(self._streams)
-
-    def requests(self, verb: Verb | None = None) -> Sequence[RecordedRequest]:
-        """Return the requests so far, including failed ones.
-
-        :param verb: "list" or "watch"; None for both
-        """
-        with self._condition:
-            return [request for request in self._requests if verb in (None, request.verb)]
-
-    def wait_for_requests(self, verb: Verb, count: int, timeout: float = 10.0) -> None:
-        """Wait until enough requests have been made.
-
-        :param verb: "list" or "watch"
-        :param count: how many, including earlier ones
-        :param timeout: seconds to wait
-        :raises TimeoutError: there were fewer
-        """
-
-        def enough() -> bool:
-            return sum(request.verb == verb for request in self._requests) >= count
-
-        with self._condition:
-            if not self._condition.wait_for(enough, timeout):
-                raise TimeoutError(f"expected {count} {verb} requests, got {self._requests}")
 
     # ---- the ListWatch protocol
 
@@ -303,14 +241,8 @@ class FakeListWatch(ListWatch):
         continue_: str | None = None,
         timeout: float | None = None,
     ) -> ObjectList:
-        options = {
-            "resource_version": resource_version,
-            "resource_version_match": resource_version_match,
-            "limit": limit,
-            "continue_": continue_,
-        }
         with self._condition:
-            self._record_request("list", options)
+            self._raise_planned_error("list")
             if self._faults.empty:
                 self._faults.empty -= 1
                 raise MalformedResponseError("the response is not a list: it is empty", verb="list")
@@ -346,14 +278,8 @@ class FakeListWatch(ListWatch):
         resource_version_match: str | None = None,
         timeout: float | None = None,
     ) -> FakeWatch:
-        options = {
-            "resource_version": resource_version,
-            "timeout_seconds": timeout_seconds,
-            "send_initial_events": send_initial_events,
-            "resource_version_match": resource_version_match,
-        }
         with self._condition:
-            self._record_request("watch", options)
+            self._raise_planned_error("watch")
             if send_initial_events and not self.watch_list:
                 raise InvalidError("sendInitialEvents is forbidden for watch: the WatchList feature gate is off")
             at = self._answered_at(resource_version, list_=bool(send_initial_events))
@@ -374,10 +300,7 @@ class FakeListWatch(ListWatch):
 
     # ---- internal; the caller holds the lock
 
-    def _record_request(self, verb: Verb, options: Mapping[str, Any]) -> None:
-        given = {name: value for name, value in options.items() if value is not None}
-        self._requests.append(RecordedRequest(verb, given))
-        self._condition.notify_all()
+    def _raise_planned_error(self, verb: Verb) -> None:
         if self._faults.errors[verb]:
             raise self._faults.errors[verb].popleft()
 

@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from informers import BackoffConfig, ReflectorConfig, SharedInformer
-from informers.testing import FakeListWatch
 from tests.informers.events import Recorder, pod
+from tests.informers.recording_list_watch import RecordingListWatch
 from tests.support.threads import SettlingClock, Threads
 
 
@@ -52,4 +52,4 @@ def informers():
 
 @pytest.fixture
 def source():
-    return FakeListWatch([pod("a"), pod("b")])
+    return RecordingListWatch([pod("a"), pod("b")])

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from informers import ForbiddenError, ReflectorConfig, SharedInformer, SharedInformerFactory, SyncError
-from informers.testing import FakeListWatch
 from pysedna.testing import FakeClient
+from tests.informers.recording_list_watch import RecordingListWatch
 from tests.support.silence import Network
 from tests.support.waiting import TIMEOUT, eventually
 from workqueue.testing import FakeClock
@@ -96,7 +96,7 @@ def test_a_large_cache_is_listed_again_only_if_a_watch_does_not_close_the_gap(ch
 
 
 def test_a_source_without_metadata_lists_is_listed_consistently():
-    source = FakeListWatch([config_map("a")])
+    source = RecordingListWatch([config_map("a")])
     informer = SharedInformer(source, reflector_config=ReflectorConfig(prefer_stale=True))
     informer.start()
     try:

@@ -13,14 +13,15 @@ import threading
 import pytest
 
 from informers import Client, ReflectorConfig, SharedInformer
-from informers.testing import FakeListWatch, HistoryChecker
+from informers.testing import HistoryChecker
 from tests.informers.events import pod
+from tests.informers.recording_list_watch import RecordingListWatch
 
 
 def test_watches_that_end_on_time_are_not_logged(informers, caplog):
     """kubernetes#102464: a front end that ends watches each minute fills the log with errors."""
     caplog.set_level(logging.INFO)
-    source = FakeListWatch([pod("a")])
+    source = RecordingListWatch([pod("a")])
     informer, checker = informers(source), HistoryChecker()
     informer.add_event_handler(on_event=checker)
     informer.start()

@@ -18,8 +18,8 @@ from informers import (
     wait_for_sync,
 )
 from informers.errors import ConnectionRefused, ForbiddenError, KindNotFoundError, ScopeError, UnauthorizedError
-from informers.testing import FakeListWatch
 from tests.informers.events import Recorder, pod
+from tests.informers.recording_list_watch import RecordingListWatch
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
 
@@ -204,7 +204,7 @@ def test_an_informer_reports_that_it_was_not_started(source, informers):
 
 
 def test_wait_for_sync_of_several_names_all_that_are_missing(source, informers):
-    good, bad, worse = (informers(FakeListWatch(), name=name) for name in ("good", "bad", "worse"))
+    good, bad, worse = (informers(RecordingListWatch(), name=name) for name in ("good", "bad", "worse"))
     good.start()
     with pytest.raises(SyncTimeout, match=r"bad .* not started; worse .* not started"):
         wait_for_sync(good, bad, worse, timeout=0.05)
@@ -272,7 +272,7 @@ def test_stop_is_quick_idempotent_and_final(source, informers):
 
 
 def test_stop_while_waiting_between_failures_is_immediate(informers, clock):
-    source = FakeListWatch(clock=clock)
+    source = RecordingListWatch(clock=clock)
     source.fail_next("watch", ConnectionRefused("nobody"), times=100)
     informer = informers(source, reflector_config=ReflectorConfig(watch_list=True), clock=clock)
     informer.start()

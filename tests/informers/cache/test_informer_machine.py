@@ -44,7 +44,8 @@ from informers.errors import (
     ServerTimeoutError,
     TooManyRequestsError,
 )
-from informers.testing import FakeListWatch, Fault, HistoryChecker
+from informers.testing import Fault, HistoryChecker
+from tests.informers.recording_list_watch import RecordingListWatch
 from tests.support.threads import Threads
 from workqueue.testing import FakeClock
 
@@ -88,12 +89,12 @@ class Watcher:
         if self.raises:
             raise RuntimeError("as planned")
 
-    def shows(self, source: FakeListWatch) -> bool:
+    def shows(self, source: RecordingListWatch) -> bool:
         wanted = {obj.key: obj for obj in source.objects().values() if self.passes(obj)}
         return self.checker.shown == wanted
 
 
-class OneByOneSource(FakeListWatch):
+class OneByOneSource(RecordingListWatch):
     """A source whose streams return single events, as those without a `read_batch` of their own do."""
 
     def watch(self, **options: Any) -> Any:
@@ -112,7 +113,7 @@ class Session:
     ) -> None:
         self.clock, self.cleanup = FakeClock(), ExitStack()
         self.threads = self.cleanup.enter_context(Threads())
-        kind = FakeListWatch if batches else OneByOneSource
+        kind = RecordingListWatch if batches else OneByOneSource
         self.source = kind([pod("a"), pod("b", app="x")], watch_list=server, clock=self.clock)
         reflector_config = ReflectorConfig(
             page_size=page_size, prefer_stale=stale, watch_list=watch_list,

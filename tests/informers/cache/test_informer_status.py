@@ -9,8 +9,9 @@ import pytest
 
 from informers import ReflectorConfig, SharedInformer, SyncTimeout, wait_for_sync
 from informers.errors import ConnectionRefused, ForbiddenError, InternalError
-from informers.testing import FakeListWatch, Fault
+from informers.testing import Fault
 from tests.informers.events import pod
+from tests.informers.recording_list_watch import RecordingListWatch
 from tests.support.waiting import eventually
 
 QUIET = ReflectorConfig(_watch_timeout=(600.0, 600.0), watch_list=True)
@@ -19,7 +20,7 @@ QUIET = ReflectorConfig(_watch_timeout=(600.0, 600.0), watch_list=True)
 @pytest.fixture
 def watched(clock, own_threads):
     """A source on the clock and its informer, synced and watching."""
-    source = FakeListWatch([pod("a"), pod("b")], clock=clock)
+    source = RecordingListWatch([pod("a"), pod("b")], clock=clock)
     informer = SharedInformer(source, reflector_config=QUIET, clock=clock, random=lambda: 0.0)
     informer.start()
     informer.wait_for_sync(10)
@@ -32,7 +33,7 @@ def watched(clock, own_threads):
 
 
 def test_before_the_first_list_there_is_no_lag(clock):
-    informer = SharedInformer(FakeListWatch(), clock=clock)
+    informer = SharedInformer(RecordingListWatch(), clock=clock)
     assert informer.status().lag is None
     assert informer.status().sources[0].connected_age is None
 
@@ -113,7 +114,7 @@ def test_unreadable_objects_are_counted_and_named(watched):
 
 @pytest.mark.parametrize("watch_list", [False, True], ids=["paged", "streamed"])
 def test_an_object_that_is_unreadable_in_a_relist_is_named_and_stays_cached(watch_list, informers):
-    source = FakeListWatch([pod("a"), pod("b")], watch_list=watch_list)
+    source = RecordingListWatch([pod("a"), pod("b")], watch_list=watch_list)
     informer = informers(source)
     informer.start()
     informer.wait_for_sync(10)
@@ -138,7 +139,7 @@ def test_objects_that_the_transform_rejects_are_named(source, informers):
 
 def test_wait_for_sync_logs_the_reason_every_ten_seconds_and_reports_since_when(clock, caplog):
     caplog.set_level(logging.WARNING)
-    source = FakeListWatch(clock=clock)
+    source = RecordingListWatch(clock=clock)
     source.fail_next("watch", ForbiddenError("no", verb="list", resource="pods"), times=10**6)
     source.fail_next("list", ForbiddenError("no", verb="list", resource="pods"), times=10**6)
     informer = SharedInformer(source, name="v1 Pod", clock=clock, random=lambda: 0.0)
@@ -184,7 +185,7 @@ def test_informers_that_have_not_synced_are_logged_in_one_line(informers, monkey
     monkeypatch.setattr(
         log, "filters", [lambda record: request_time.advance(600) or True]
     )  # the time is up after one line
-    good, bad, worse = (informers(FakeListWatch(), name=name) for name in ("good", "bad", "worse"))
+    good, bad, worse = (informers(RecordingListWatch(), name=name) for name in ("good", "bad", "worse"))
     good.start()
     good.wait_for_sync(10)
     with pytest.raises(

@@ -15,8 +15,9 @@ import pytest
 from informers import BackoffConfig, InformerStopped, Object, Reflector, ReflectorConfig
 from informers.errors import InternalError
 from informers.rest.decoder import ObjectDecoder
-from informers.testing import FakeListWatch, HistoryChecker, assert_cache_matches
+from informers.testing import HistoryChecker, assert_cache_matches
 from tests.informers.events import pod
+from tests.informers.recording_list_watch import RecordingListWatch
 from workqueue.testing import FakeClock
 
 FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), _short_watch=0.0, watch_list=True)
@@ -24,7 +25,7 @@ FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), _short_watch
 
 def test_many_writers_lose_nothing_and_nothing_is_added_twice(informers):
     """TestHammerController."""
-    source = FakeListWatch()
+    source = RecordingListWatch()
     informer, checker = informers(source), HistoryChecker()
     informer.add_event_handler(on_event=checker)
     informer.start()
@@ -52,7 +53,7 @@ def test_many_writers_lose_nothing_and_nothing_is_added_twice(informers):
 
 def test_the_version_is_known_even_if_the_transform_removes_it(informers):
     """TestStoreResourceVersion, TestStoreResourceVersionWithNonMetaTransform."""
-    source = FakeListWatch([pod("a")])
+    source = RecordingListWatch([pod("a")])
 
     def strip(obj: Object) -> Object:
         return Object.from_dict({"metadata": {"name": obj.name, "namespace": obj.namespace}})
@@ -66,7 +67,7 @@ def test_the_version_is_known_even_if_the_transform_removes_it(informers):
 
 def test_no_request_is_sent_if_stop_came_first(informers):
     """TestReflectorWatchStoppedBefore, TestReflectorHandleWatchStoppedBefore."""
-    source, stop = FakeListWatch(), threading.Event()
+    source, stop = RecordingListWatch(), threading.Event()
     stop.set()
     Reflector(source, FakeSink()).run(stop)
     informer = informers(source)
@@ -108,7 +109,7 @@ class FakeSink:
 
 def test_an_error_event_closes_the_stream_that_brought_it():
     """TestCloseWatchChannelOnError."""
-    source, sink = FakeListWatch([pod("a")]), FakeSink()
+    source, sink = RecordingListWatch([pod("a")]), FakeSink()
     reflector = Reflector(source, sink, reflector_config=FAST)
     reflector.start()
     sink.wait(lambda: len(sink.objects) == 1)
@@ -122,7 +123,7 @@ def test_an_error_event_closes_the_stream_that_brought_it():
 def test_a_resync_that_fails_is_counted_and_ends_nothing():
     """TestReflectorResync. Upstream the error ends the watch, which did nothing wrong."""
     clock = FakeClock()
-    source, sink = FakeListWatch([pod("a")], clock=clock), FakeSink()
+    source, sink = RecordingListWatch([pod("a")], clock=clock), FakeSink()
     reflector = Reflector(source, sink, resync=10.0, clock=clock, random=lambda: 0.5)
     reflector.start()
     sink.wait(lambda: len(sink.objects) == 1)

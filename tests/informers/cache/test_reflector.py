@@ -11,8 +11,8 @@ import pytest
 
 from informers import BackoffConfig, Indexer, Reflector, ReflectorConfig
 from informers.errors import ConnectionRefused, ExpiredError, ForbiddenError, InternalError, TooManyRequestsError
-from informers.testing import FakeListWatch
 from tests.informers.events import pod
+from tests.informers.recording_list_watch import RecordingListWatch
 from workqueue.testing import FakeClock
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
@@ -86,7 +86,7 @@ def reflect(store):
 
 @pytest.mark.parametrize("reflector_config", [FAST, PAGED], ids=["streamed", "paged"])
 def test_list_and_watch_keeps_the_sink_equal_to_the_source(store, reflect, reflector_config):
-    source = FakeListWatch([pod(f"p{number}") for number in range(10)])
+    source = RecordingListWatch([pod(f"p{number}") for number in range(10)])
     reflector = reflect(source, replace(reflector_config, page_size=4))
     store.wait_equal(source)
     source.add(pod("new"))
@@ -100,7 +100,7 @@ def test_list_and_watch_keeps_the_sink_equal_to_the_source(store, reflect, refle
 
 
 def test_pages_are_of_the_size_asked_for(store, reflect):
-    source = FakeListWatch([pod(f"p{number}") for number in range(10)])
+    source = RecordingListWatch([pod(f"p{number}") for number in range(10)])
     reflect(source, replace(PAGED, page_size=4))
     store.wait_equal(source)
     assert [request.options.get("limit") for request in source.requests("list")] == [4, 4, 4]
@@ -108,21 +108,21 @@ def test_pages_are_of_the_size_asked_for(store, reflect):
 
 
 def test_a_list_may_be_stale_if_the_protocol_allows_it(store, reflect):
-    source = FakeListWatch([pod("a")])
+    source = RecordingListWatch([pod("a")])
     reflect(source, replace(PAGED, prefer_stale=True))
     store.wait_equal(source)
     assert source.requests("list")[0].options["resource_version"] == "0"
 
 
 def test_a_server_without_watch_list_is_listed(store, reflect):
-    source = FakeListWatch([pod("a")], watch_list=False)
+    source = RecordingListWatch([pod("a")], watch_list=False)
     reflector = reflect(source)
     store.wait_equal(source)
     assert not reflector.status().watch_list
 
 
 def test_a_dropped_watch_resumes_from_the_last_version(store, reflect):
-    source = FakeListWatch([pod("a")])
+    source = RecordingListWatch([pod("a")])
     reflect(source)
     store.wait_equal(source)
     source.wait_for_requests("watch", 1)
@@ -136,7 +136,7 @@ def test_a_dropped_watch_resumes_from_the_last_version(store, reflect):
 
 
 def test_changes_in_a_gap_that_was_compacted_come_with_the_next_list(store, reflect):
-    source = FakeListWatch([pod("a"), pod("b")])
+    source = RecordingListWatch([pod("a"), pod("b")])
     reflect(source)
     store.wait_equal(source)
     source.fail_next("watch", ConnectionRefused("nobody"), times=5)
@@ -159,7 +159,7 @@ def test_changes_in_a_gap_that_was_compacted_come_with_the_next_list(store, refl
 @pytest.mark.parametrize("verb", ["list", "watch", "stream"])
 @pytest.mark.parametrize("reflector_config", [FAST, PAGED], ids=["streamed", "paged"])
 def test_after_any_failure_the_sink_equals_the_source(store, reflect, error, verb, reflector_config):
-    source = FakeListWatch([pod("a")])
+    source = RecordingListWatch([pod("a")])
     if verb != "stream":
         source.fail_next(verb, error, times=3)
     reflector = reflect(source, reflector_config)
@@ -176,7 +176,7 @@ def test_after_any_failure_the_sink_equals_the_source(store, reflect, error, ver
 
 
 def test_a_sink_that_refuses_one_object_does_not_stop_the_stream(store, reflect):
-    source = FakeListWatch([pod("a")])
+    source = RecordingListWatch([pod("a")])
     reflector = reflect(source)
     store.wait_equal(source)
     store.refuse = 1
@@ -188,7 +188,7 @@ def test_a_sink_that_refuses_one_object_does_not_stop_the_stream(store, reflect)
 
 def test_a_sink_that_refuses_a_list_is_given_another_one(store, reflect):
     store.refuse = 2
-    source = FakeListWatch([pod("a")])
+    source = RecordingListWatch([pod("a")])
     reflector = reflect(source)
     store.wait_equal(source)
     store.wait(lambda: store.replaced == 1)
@@ -196,7 +196,7 @@ def test_a_sink_that_refuses_a_list_is_given_another_one(store, reflect):
 
 
 def test_unreadable_items_keep_their_cached_state_and_are_counted(store, reflect):
-    source = FakeListWatch([pod("a"), pod("b"), pod("c")])
+    source = RecordingListWatch([pod("a"), pod("b"), pod("c")])
     reflector = reflect(source, PAGED)
     store.wait_equal(source)
     source.wait_for_requests("watch", 1)
@@ -215,7 +215,7 @@ def test_unreadable_items_keep_their_cached_state_and_are_counted(store, reflect
 
 
 def test_a_silent_stream_is_closed_and_opened_again(store, clock):
-    source = FakeListWatch([pod("a")], clock=clock)
+    source = RecordingListWatch([pod("a")], clock=clock)
     reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
     reflector.start()
     store.wait_equal(source)
@@ -234,7 +234,7 @@ def test_a_silent_stream_is_closed_and_opened_again(store, clock):
 
 
 def test_a_watch_that_sent_a_bookmark_is_reopened_after_a_shorter_silence(store, clock):
-    source = FakeListWatch([pod("a")], clock=clock)
+    source = RecordingListWatch([pod("a")], clock=clock)
     reflector_config = ReflectorConfig(watch_list=False, _watch_timeout=(600.0, 600.0))
     changes = threading.Semaphore(0)
     reflector = Reflector(
@@ -259,7 +259,7 @@ def test_a_watch_that_sent_a_bookmark_is_reopened_after_a_shorter_silence(store,
 
 
 def test_a_streamed_list_that_never_ends_falls_back_to_pages(store, clock):
-    source = FakeListWatch([pod("a")], clock=clock)
+    source = RecordingListWatch([pod("a")], clock=clock)
     source.stall()
     reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
     reflector.start()
@@ -273,7 +273,7 @@ def test_a_streamed_list_that_never_ends_falls_back_to_pages(store, clock):
 
 
 def test_resync_calls_the_sink_about_that_often(store, clock):
-    source = FakeListWatch([pod("a")], clock=clock)
+    source = RecordingListWatch([pod("a")], clock=clock)
     reflector = Reflector(source, store, resync=10.0, clock=clock, random=lambda: 0.5)
     reflector.start()
     store.wait_equal(source)
@@ -284,7 +284,7 @@ def test_resync_calls_the_sink_about_that_often(store, clock):
 
 
 def test_waits_between_failures_run_on_the_clock_and_end_with_stop(store, clock):
-    source = FakeListWatch(clock=clock)
+    source = RecordingListWatch(clock=clock)
     source.fail_next("watch", InternalError("etcd"), times=100)
     reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
     reflector.start()
@@ -299,7 +299,7 @@ def test_waits_between_failures_run_on_the_clock_and_end_with_stop(store, clock)
 
 
 def test_a_persistent_failure_is_logged_once_per_minute(store, caplog, clock):
-    source = FakeListWatch(clock=clock)
+    source = RecordingListWatch(clock=clock)
     source.fail_next("watch", ConnectionRefused("nobody at http://x"), times=100)
     reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
     reflector.start()
@@ -313,7 +313,7 @@ def test_a_persistent_failure_is_logged_once_per_minute(store, caplog, clock):
 
 
 def test_the_status_reports_the_duration_and_kind_of_failures(store, clock):
-    source = FakeListWatch(clock=clock)
+    source = RecordingListWatch(clock=clock)
     source.fail_next("watch", ForbiddenError("no"), times=3)
     reflector = Reflector(source, store, reflector_config=STREAMED, clock=clock, random=lambda: 0.0)
     assert (reflector.status().failure, reflector.status().failing_age) == ("", None)
@@ -327,7 +327,7 @@ def test_the_status_reports_the_duration_and_kind_of_failures(store, clock):
 
 
 def test_stop_ends_a_blocked_read_at_once(store):
-    source = FakeListWatch([pod("a")])
+    source = RecordingListWatch([pod("a")])
     reflector = Reflector(source, store)
     reflector.start()
     store.wait_equal(source)
@@ -338,7 +338,7 @@ def test_stop_ends_a_blocked_read_at_once(store):
 
 
 def test_run_blocks_until_the_event_is_set(store):
-    source = FakeListWatch([pod("a")])
+    source = RecordingListWatch([pod("a")])
     reflector = Reflector(source, store)
     stop = threading.Event()
     runner = threading.Thread(target=reflector.run, args=(stop,))
@@ -350,7 +350,7 @@ def test_run_blocks_until_the_event_is_set(store):
 
 
 def test_run_ends_when_stopped_from_elsewhere(store):
-    reflector = Reflector(FakeListWatch([pod("a")]), store)
+    reflector = Reflector(RecordingListWatch([pod("a")]), store)
     runner = threading.Thread(target=reflector.run, args=(threading.Event(),))
     runner.start()
     store.wait(lambda: len(store) == 1)
@@ -362,7 +362,7 @@ def test_run_ends_when_stopped_from_elsewhere(store):
 def test_a_stop_while_the_watch_is_opened_closes_it(store):
     opening, go_on = threading.Event(), threading.Event()
 
-    class Slow(FakeListWatch):
+    class Slow(RecordingListWatch):
         def watch(self, **options):
             opening.set()
             go_on.wait(10)
@@ -382,7 +382,7 @@ def test_a_recorded_failure_does_not_keep_its_exception_alive(store):
     class Refused(Exception):
         pass
 
-    class Source(FakeListWatch):
+    class Source(RecordingListWatch):
         def watch(self, **options):
             error = Refused("no use")
             errors.append(weakref.ref(error))
@@ -401,5 +401,5 @@ def test_a_recorded_failure_does_not_keep_its_exception_alive(store):
 
 
 def test_before_the_start_there_is_a_status(store):
-    status = Reflector(FakeListWatch(description="pods at x"), store).status()
-    assert (status.source, status.state, status.listed, status.last_list_age) == ("pods at x", "new", False, None)
+    status = Reflector(RecordingListWatch(description="pods at x"), store).status()
+    assert (status.source, status.state, status.listed, status.lag) == ("pods at x", "new", False, None)

@@ -15,8 +15,8 @@ from informers import (
     SyncTimeout,
 )
 from informers.errors import ConnectionRefused
-from informers.testing import FakeListWatch
 from tests.informers.events import Recorder, pod
+from tests.informers.recording_list_watch import RecordingListWatch
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
 
@@ -120,7 +120,7 @@ def test_deleted_and_recreated_in_a_gap_is_a_delete_and_an_add_and_the_cache_hol
 
 
 def test_an_event_with_an_older_resource_version_is_dropped_and_counted(informers, recorder):
-    class Replaying(FakeListWatch):
+    class Replaying(RecordingListWatch):
         """Sends the first change once more, as a lagging server behind a load balancer does."""
 
         def modify(self, obj):
@@ -149,7 +149,7 @@ def test_an_event_with_an_older_resource_version_is_dropped_and_counted(informer
 
 
 def test_a_late_handler_sees_everything_and_misses_nothing(informers):
-    source = FakeListWatch(pod(f"p{number}") for number in range(50))
+    source = RecordingListWatch(pod(f"p{number}") for number in range(50))
     informer = informers(source)
     informer.start()
     informer.wait_for_sync(10)
@@ -199,7 +199,7 @@ def test_a_handler_syncs_only_after_it_has_processed_the_initial_objects(source,
 
 
 def test_an_empty_kind_syncs(informers):
-    informer = informers(FakeListWatch())
+    informer = informers(RecordingListWatch())
     registration = informer.add_event_handler(on_event=print)
     informer.start()
     informer.wait_for_sync(10)
@@ -335,7 +335,7 @@ def test_invalid_handler_options_are_refused(source, informers, options):
 
 
 def test_the_lister_finds_by_key_selector_namespace_and_index(informers):
-    source = FakeListWatch([pod("a", app="x"), pod("b", app="y"), pod("a", namespace="other", app="x")])
+    source = RecordingListWatch([pod("a", app="x"), pod("b", app="y"), pod("a", namespace="other", app="x")])
     informer = informers(source, indexers={"app": lambda obj: [obj.labels["app"]]})
     informer.start()
     informer.wait_for_sync(10)
@@ -388,7 +388,7 @@ def test_cache_and_handlers_see_transformed_objects(source, informers, recorder)
 
 
 def test_several_namespaces_fill_one_cache(informers, recorder):
-    sources = {name: FakeListWatch([pod("a", namespace=name)]) for name in ("one", "two")}
+    sources = {name: RecordingListWatch([pod("a", namespace=name)]) for name in ("one", "two")}
     sources["two"].fail_next("watch", ConnectionRefused("nobody"), times=3)
     informer = informers(sources)
     registration = informer.add_event_handler(on_event=recorder)
@@ -407,7 +407,7 @@ def test_several_namespaces_fill_one_cache(informers, recorder):
 
 
 def test_namespaces_for_a_cluster_scoped_kind_are_reported_as_a_mistake(informers):
-    informer = informers({name: FakeListWatch([pod("node", namespace="")]) for name in ("one", "two")})
+    informer = informers({name: RecordingListWatch([pod("node", namespace="")]) for name in ("one", "two")})
     informer.start()
     message = ""
     while "node is cluster-scoped: create the informer with namespace=None" not in message:

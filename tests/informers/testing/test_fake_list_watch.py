@@ -15,8 +15,9 @@ from informers.errors import (
     NotFoundError,
     ServerTimeoutError,
 )
-from informers.testing import FakeListWatch, Fault
+from informers.testing import Fault
 from tests.informers.events import pod
+from tests.informers.recording_list_watch import RecordingListWatch
 from workqueue.testing import FakeClock
 
 
@@ -92,7 +93,7 @@ def test_a_streamed_list_ends_with_the_annotated_bookmark(source):
 
 def test_an_old_server_refuses_a_streamed_list():
     with pytest.raises(InvalidError):
-        FakeListWatch(watch_list=False).watch(send_initial_events=True)
+        RecordingListWatch(watch_list=False).watch(send_initial_events=True)
 
 
 @pytest.mark.parametrize("verb", ["list", "watch"])
@@ -192,7 +193,7 @@ def test_the_next_watch_delivers_the_events_that_a_cut_watch_lost(source):
 
 def test_a_half_open_watch_gets_no_events_but_new_watches_do(source):
     clock = FakeClock()
-    source = FakeListWatch([pod("a")], clock=clock)
+    source = RecordingListWatch([pod("a")], clock=clock)
     stream = source.watch(resource_version="1", timeout_seconds=10.0)
     source.inject(Fault.HALF_OPEN)
     source.add(pod("late"))
@@ -210,7 +211,7 @@ def test_a_half_open_watch_gets_no_events_but_new_watches_do(source):
 
 def test_a_slow_watch_delivers_an_event_a_second():
     clock = FakeClock()
-    source = FakeListWatch(clock=clock)
+    source = RecordingListWatch(clock=clock)
     stream = source.watch(resource_version="0")
     source.inject(Fault.SLOW)
     for name in "abc":
