@@ -75,8 +75,6 @@ class LeaderElector:
     :param on_stopped_leading: called once after each worker that returned, before the lock is released
     :param on_new_leader: called once per term with the identity of the leader, including this process
     :param on_event: called with each `ElectionEvent`
-    :param on_stuck: called if the worker does not return in time, before `run` raises `WorkerStuck`; the process should
-        exit then, since nothing else can stop the worker
     :param release_on_stop: release the lock when the worker has stopped; otherwise others wait until it expires
     :param worker_timeout: seconds to wait for the worker to return after it was asked to stop; None waits without limit
     :param name: name for threads, messages and the metrics' label; by default that of the lock
@@ -99,7 +97,6 @@ class LeaderElector:
         on_stopped_leading: Callable[[], None] | None = None,
         on_new_leader: Callable[[str], None] | None = None,
         on_event: Callable[[ElectionEvent], None] | None = None,
-        on_stuck: Callable[[], None] | None = None,
         release_on_stop: bool = True,
         worker_timeout: float | None = None,
         name: str = "",
@@ -118,7 +115,6 @@ class LeaderElector:
         self._lock = lock
         self._on_started_leading = on_started_leading
         self._on_stopped_leading = on_stopped_leading
-        self._on_stuck = on_stuck
         self._release_on_stop = release_on_stop
         self._worker_timeout = math.inf if worker_timeout is None else worker_timeout
         self._clock: Clock = BootClock() if clock is None else clock
@@ -201,7 +197,8 @@ class LeaderElector:
 
         :param stop: set it from any thread to leave the election
         :raises WorkerFailed: the worker raised
-        :raises WorkerStuck: the worker did not return in time, or the one of an earlier run is still running
+        :raises WorkerStuck: the worker did not return in time, or the one of an earlier run is still running. The
+            process should exit then, since nothing else can stop the worker
         :raises AlreadyRunning: it is running on another thread
         """
         with self._changed:
@@ -298,7 +295,6 @@ class LeaderElector:
         if stuck:
             message = f"{self.name}: the worker did not return within {self._worker_timeout} s of being asked to stop"
             _log.error(message)
-            self._report.call(self._on_stuck)
             raise WorkerStuck(message)
         error = self._worker_error
         if error is not None and not (leadership.lost and isinstance(error, NotLeading)):

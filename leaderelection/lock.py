@@ -8,11 +8,10 @@ candidates take over right after a release.
 from __future__ import annotations
 
 import threading
-from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar, runtime_checkable
+from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
 from informers.errors import (
     AlreadyExistsError,
@@ -42,7 +41,6 @@ if TYPE_CHECKING:
 
 __all__ = ["Changes", "LeaseLock", "Lock", "MemoryLock", "WatchableLock"]
 
-R = TypeVar("R")
 
 _TABLE_ANNOTATION = "leaderelection.pysedna.io/shards"
 _CONNECT_SECONDS = 10.0
@@ -270,77 +268,35 @@ def _record(lease: Object) -> Record:
 
 
 class MemoryLock(Lock):
-    """A lock in memory, for tests: it has versions and conflicts like a Lease, and can inject faults. Thread-safe.
+    """A lock in memory, for tests: it has versions and conflicts like a Lease. Thread-safe.
 
     It starts released, so that the first candidate leads at once.
-
-    `fail_next` makes calls raise before or, with `after=True`, after they took effect, which simulates a lost response.
-    `hook(verb)` runs in the calling thread before each call, with no lock held; it may block, to simulate a slow API
-    server, or raise.
     """
 
     def __init__(self) -> None:
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()
         self._record: Record | None = None
         self._writes = 0
         self._creations = 0
         self._store(Record())
-        self._faults: dict[str, deque[tuple[BaseException, bool]]] = {}
-        self.hook: Callable[[str], None] | None = None
-        self.calls: deque[str] = deque(maxlen=1000)
-        """The verbs of the last 1000 calls: get, create, update."""
 
     def __str__(self) -> str:
         return "lock in memory"
 
-    @property
-    def record(self) -> Record | None:
-        """The stored record."""
+    def get(self, timeout: float) -> Record | None:
         return self._record
 
-    def fail_next(self, verb: str, error: BaseException | None = None, *, count: int = 1, after: bool = False) -> None:
-        """Make the next `count` calls of `verb` ("get", "create", "update") raise `error`, by default a `LockError`.
-
-        :param verb: the name of the method that fails
-        :param error: the exception to raise
-        :param count: the number of consecutive calls that fail
-        :param after: let each call take effect first, as if its response were lost
-        """
-        with self._lock:
-            faults = self._faults.setdefault(verb, deque())
-            faults.extend([(error or LockError(f"injected failure of {verb}"), after)] * count)
-
-    def write(self, record: Record) -> Record:
-        """Store `record` unconditionally, as another client would.
-
-        :param record: the holder, duration and times to store
-        """
-        with self._lock:
-            return self._store(record)
-
-    def delete(self) -> None:
-        """Delete the record. The next one gets a new uid."""
-        with self._lock:
-            self._record = None
-
-    def get(self, timeout: float) -> Record | None:
-        return self._call("get", lambda: self._record)
-
     def create(self, record: Record, timeout: float) -> Record:
-        def create() -> Record:
+        with self._lock:
             if self._record is not None:
                 raise LockConflict(f"{self} already exists")
             return self._store(record)
 
-        return self._call("create", create)
-
     def update(self, record: Record, version: Version, timeout: float) -> Record:
-        def update() -> Record:
+        with self._lock:
             if self._record is None or self._record.version != version:
                 raise LockConflict(f"{self} was changed or deleted in the meantime")
             return self._store(record)
-
-        return self._call("update", update)
 
     def _store(self, record: Record) -> Record:
         self._writes += 1
@@ -348,18 +304,3 @@ class MemoryLock(Lock):
             self._creations += 1
         self._record = replace(record, version=Version(f"uid-{self._creations}", str(self._writes)))
         return self._record
-
-    def _call(self, verb: str, do: Callable[[], R]) -> R:
-        hook = self.hook
-        if hook is not None:
-            hook(verb)
-        with self._lock:
-            self.calls.append(verb)
-            faults = self._faults.get(verb)
-            error, after = faults.popleft() if faults else (None, False)
-            if error is not None and not after:
-                raise error
-            result = do()
-            if error is not None:
-                raise error
-            return result

@@ -8,7 +8,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from leaderelection import Config, ElectionEvent, LeaderElector, Leadership, MemoryLock
+from leaderelection import Config, ElectionEvent, LeaderElector, Leadership
+from tests.leaderelection.faulty_lock import FaultyLock
 from tests.support.threads import Threads
 from workqueue.testing import FakeClock
 
@@ -53,7 +54,7 @@ class Candidate:
 class Arena:
     """Makes candidates for one lock and one fake clock, and lets time pass for them."""
 
-    def __init__(self, lock: MemoryLock, clock: FakeClock, threads: Threads) -> None:
+    def __init__(self, lock: FaultyLock, clock: FakeClock, threads: Threads) -> None:
         self.lock = lock
         self.threads = threads
         self.clock = clock

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from leaderelection import MemoryLock
 from tests.leaderelection.arena import Arena
+from tests.leaderelection.faulty_lock import FaultyLock
 from tests.support.threads import Threads
 from workqueue.testing import FakeClock
 
@@ -18,12 +18,12 @@ def clock() -> FakeClock:
 
 
 @pytest.fixture
-def lock() -> MemoryLock:
-    return MemoryLock()
+def lock() -> FaultyLock:
+    return FaultyLock()
 
 
 @pytest.fixture
-def arena(lock: MemoryLock, clock: FakeClock, own_threads: Threads) -> Iterator[Arena]:
+def arena(lock: FaultyLock, clock: FakeClock, own_threads: Threads) -> Iterator[Arena]:
     arena = Arena(lock, clock, own_threads)
     yield arena
     lock.hook = None

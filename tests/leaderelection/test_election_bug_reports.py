@@ -18,9 +18,10 @@ import pytest
 
 import leaderelection.elector
 from informers.errors import ConflictError, RequestTimeout
-from leaderelection import Config, LeaderElector, LeaseLock, LockError, MemoryLock, Record
+from leaderelection import Config, LeaderElector, LeaseLock, LockError, Record
 from pysedna.testing import FakeClient
 from tests.leaderelection.arena import Arena
+from tests.leaderelection.faulty_lock import FaultyLock
 from workqueue.testing import FakeClock
 
 LONG = 20.0
@@ -30,7 +31,7 @@ OTHER = Record("other", 15, 1, 1, 7)
 # -- releasing
 
 
-def test_a_release_waits_for_a_renewal_in_flight(arena: Arena, lock: MemoryLock) -> None:
+def test_a_release_waits_for_a_renewal_in_flight(arena: Arena, lock: FaultyLock) -> None:
     """kubernetes#112023, client-go#1289, #1362, #1417: the renewal wins, and the lease is held until it expires."""
     renewing, go_on = threading.Event(), threading.Event()
 
@@ -52,7 +53,7 @@ def test_a_release_waits_for_a_renewal_in_flight(arena: Arena, lock: MemoryLock)
 
 
 def test_a_leader_that_wakes_up_late_does_not_release_the_lease_of_its_successor(
-    arena: Arena, lock: MemoryLock
+    arena: Arena, lock: FaultyLock
 ) -> None:
     """client-go: after a request that hung, it empties the holder although another process leads by then."""
     hung, go_on = threading.Event(), threading.Event()
@@ -78,7 +79,7 @@ def test_a_leader_that_wakes_up_late_does_not_release_the_lease_of_its_successor
 
 
 def test_a_wall_clock_that_jumps_changes_nothing(
-    arena: Arena, lock: MemoryLock, monkeypatch: pytest.MonkeyPatch
+    arena: Arena, lock: FaultyLock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The official Python client takes a live lease when the wall clock is set forward by an hour."""
     wall = random.Random(1)
@@ -111,14 +112,14 @@ def repeated_hour(monkeypatch: pytest.MonkeyPatch) -> Iterator[int]:
     time.tzset()
 
 
-def test_a_lease_duration_of_more_than_a_minute_is_written_in_seconds(arena: Arena, lock: MemoryLock) -> None:
+def test_a_lease_duration_of_more_than_a_minute_is_written_in_seconds(arena: Arena, lock: FaultyLock) -> None:
     """csharp#653: of 90 s, only 30 are written."""
     assert arena.candidate("a", Config(90, 60, 2)).start().started.wait(LONG)
     assert lock.record is not None
     assert lock.record.lease_duration == 90
 
 
-def test_each_wait_of_a_candidate_has_its_own_jitter(arena: Arena, lock: MemoryLock, clock: FakeClock) -> None:
+def test_each_wait_of_a_candidate_has_its_own_jitter(arena: Arena, lock: FaultyLock, clock: FakeClock) -> None:
     """The official Java client draws it once, so that candidates that collide do so again."""
 
     class Draws(random.Random):

@@ -14,7 +14,6 @@ from leaderelection import (
     LeaderElector,
     Leadership,
     LockError,
-    MemoryLock,
     NotLeading,
     NotRenewed,
     Record,
@@ -23,13 +22,14 @@ from leaderelection import (
 )
 from leaderelection.metrics import PrometheusMetricsProvider
 from tests.leaderelection.arena import Arena
+from tests.leaderelection.faulty_lock import FaultyLock
 from workqueue.testing import FakeClock
 
 LONG = 20.0
 OTHER = Record("other", 15, 1, 1, 7)
 
 
-def test_a_candidate_becomes_leader_of_a_free_lock_and_runs_its_worker(arena: Arena, lock: MemoryLock) -> None:
+def test_a_candidate_becomes_leader_of_a_free_lock_and_runs_its_worker(arena: Arena, lock: FaultyLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     assert one.elector.is_leader()
@@ -41,7 +41,7 @@ def test_a_candidate_becomes_leader_of_a_free_lock_and_runs_its_worker(arena: Ar
     assert one.leadership.deadline == 1010
 
 
-def test_renewals_move_the_deadline_and_count_no_term(arena: Arena, lock: MemoryLock) -> None:
+def test_renewals_move_the_deadline_and_count_no_term(arena: Arena, lock: FaultyLock) -> None:
     one = arena.candidate("a").start()
     arena.until(lambda: one.leadership is not None and one.leadership.deadline >= 1040, within=40)
     assert lock.record is not None
@@ -54,7 +54,7 @@ def test_renewals_move_the_deadline_and_count_no_term(arena: Arena, lock: Memory
 # -- stopping
 
 
-def test_on_stop_the_lock_is_released_only_after_the_worker_returns(arena: Arena, lock: MemoryLock) -> None:
+def test_on_stop_the_lock_is_released_only_after_the_worker_returns(arena: Arena, lock: FaultyLock) -> None:
     one = arena.candidate("a")
     one.finish.clear()
     one.start()
@@ -79,7 +79,7 @@ def test_on_stop_the_lock_is_released_only_after_the_worker_returns(arena: Arena
         one.leadership.guard()
 
 
-def test_a_released_lock_is_taken_by_the_next_poll(arena: Arena, lock: MemoryLock) -> None:
+def test_a_released_lock_is_taken_by_the_next_poll(arena: Arena, lock: FaultyLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     two = arena.candidate("b").start()
@@ -91,7 +91,7 @@ def test_a_released_lock_is_taken_by_the_next_poll(arena: Arena, lock: MemoryLoc
     assert two.leadership.token.term == 2
 
 
-def test_without_release_on_stop_the_lock_is_left_to_run_out(arena: Arena, lock: MemoryLock) -> None:
+def test_without_release_on_stop_the_lock_is_left_to_run_out(arena: Arena, lock: FaultyLock) -> None:
     one = arena.candidate("a", release_on_stop=False).start()
     assert one.started.wait(LONG)
     one.stop.set()
@@ -100,7 +100,7 @@ def test_without_release_on_stop_the_lock_is_left_to_run_out(arena: Arena, lock:
     assert lock.record.holder == "a"
 
 
-def test_a_stopped_candidate_exits_soon_and_does_not_touch_the_lock(arena: Arena, lock: MemoryLock) -> None:
+def test_a_stopped_candidate_exits_soon_and_does_not_touch_the_lock(arena: Arena, lock: FaultyLock) -> None:
     stored = lock.write(OTHER)
     one = arena.candidate("a").start()
     arena.let_pass(3)
@@ -111,7 +111,7 @@ def test_a_stopped_candidate_exits_soon_and_does_not_touch_the_lock(arena: Arena
     assert one.log == []  # stopped is only called after started
 
 
-def test_an_elector_that_is_stopped_before_it_runs_sends_no_request(arena: Arena, lock: MemoryLock) -> None:
+def test_an_elector_that_is_stopped_before_it_runs_sends_no_request(arena: Arena, lock: FaultyLock) -> None:
     one = arena.candidate("a")
     one.stop.set()
     one.start()
@@ -120,7 +120,7 @@ def test_an_elector_that_is_stopped_before_it_runs_sends_no_request(arena: Arena
 
 
 def test_a_stop_during_acquisition_releases_the_lock_without_starting_the_worker(
-    arena: Arena, lock: MemoryLock
+    arena: Arena, lock: FaultyLock
 ) -> None:
     one = arena.candidate("a")
 
@@ -136,7 +136,7 @@ def test_a_stop_during_acquisition_releases_the_lock_without_starting_the_worker
     assert lock.record.holder == ""
 
 
-def test_an_acquisition_of_unknown_outcome_is_released_too(arena: Arena, lock: MemoryLock) -> None:
+def test_an_acquisition_of_unknown_outcome_is_released_too(arena: Arena, lock: FaultyLock) -> None:
     lock.fail_next("update", after=True)
     one = arena.candidate("a")
     one.start()
@@ -151,7 +151,7 @@ def test_an_acquisition_of_unknown_outcome_is_released_too(arena: Arena, lock: M
 # -- the worker's end
 
 
-def test_a_worker_that_returns_ends_the_term_and_the_lock_is_released(arena: Arena, lock: MemoryLock) -> None:
+def test_a_worker_that_returns_ends_the_term_and_the_lock_is_released(arena: Arena, lock: FaultyLock) -> None:
     one = arena.candidate("a", work=lambda candidate, leadership: None).start()
     assert one.ended.wait(LONG)  # without any time passing
     assert one.error is None
@@ -160,7 +160,7 @@ def test_a_worker_that_returns_ends_the_term_and_the_lock_is_released(arena: Are
     assert lock.record.holder == ""
 
 
-def test_a_worker_that_raises_ends_the_term_and_run_raises_worker_failed(arena: Arena, lock: MemoryLock) -> None:
+def test_a_worker_that_raises_ends_the_term_and_run_raises_worker_failed(arena: Arena, lock: FaultyLock) -> None:
     def work(candidate: Any, leadership: Any) -> None:
         raise RuntimeError("broken")
 
@@ -174,7 +174,7 @@ def test_a_worker_that_raises_ends_the_term_and_run_raises_worker_failed(arena: 
     assert lock.record.holder == ""
 
 
-def test_a_worker_that_leaves_a_lost_term_through_guard_has_not_failed(arena: Arena, lock: MemoryLock) -> None:
+def test_a_worker_that_leaves_a_lost_term_through_guard_has_not_failed(arena: Arena, lock: FaultyLock) -> None:
     def work(candidate: Any, leadership: Any) -> None:
         leadership.stop.wait(LONG)
         leadership.guard()
@@ -186,16 +186,14 @@ def test_a_worker_that_leaves_a_lost_term_through_guard_has_not_failed(arena: Ar
     assert one.error is None
 
 
-def test_a_stuck_worker_is_reported_and_the_lock_left_to_expire(arena: Arena, lock: MemoryLock) -> None:
-    stuck: list[str] = []
-    one = arena.candidate("a", worker_timeout=5.0, on_stuck=lambda: stuck.append("stuck"))
+def test_a_stuck_worker_is_reported_and_the_lock_left_to_expire(arena: Arena, lock: FaultyLock) -> None:
+    one = arena.candidate("a", worker_timeout=5.0)
     one.finish.clear()
     one.start()
     assert one.started.wait(LONG)
     one.stop.set()
     arena.until(one.ended.is_set, within=7)
     assert isinstance(one.error, WorkerStuck)
-    assert stuck == ["stuck"]
     assert "stopped" not in one.log
     assert lock.record is not None
     assert lock.record.holder == "a"
@@ -211,7 +209,7 @@ def test_a_stuck_worker_is_reported_and_the_lock_left_to_expire(arena: Arena, lo
 # -- losing
 
 
-def test_a_hung_request_does_not_keep_the_term_alive(arena: Arena, lock: MemoryLock, clock: FakeClock) -> None:
+def test_a_hung_request_does_not_keep_the_term_alive(arena: Arena, lock: FaultyLock, clock: FakeClock) -> None:
     hung, go_on = threading.Event(), threading.Event()
 
     def hang(verb: str) -> None:
@@ -237,7 +235,7 @@ def test_a_hung_request_does_not_keep_the_term_alive(arena: Arena, lock: MemoryL
     assert lock.record.holder == "a"  # a lost term is not released
 
 
-def test_failing_renewals_lose_the_term_at_the_deadline(arena: Arena, lock: MemoryLock) -> None:
+def test_failing_renewals_lose_the_term_at_the_deadline(arena: Arena, lock: FaultyLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     for verb in ("get", "update"):
@@ -251,7 +249,7 @@ def test_failing_renewals_lose_the_term_at_the_deadline(arena: Arena, lock: Memo
     assert [event.term for event in one.events_of("Lost")] == [1]
 
 
-def test_a_renewal_that_fails_now_and_then_loses_nothing(arena: Arena, lock: MemoryLock) -> None:
+def test_a_renewal_that_fails_now_and_then_loses_nothing(arena: Arena, lock: FaultyLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     for _ in range(3):
@@ -263,7 +261,7 @@ def test_a_renewal_that_fails_now_and_then_loses_nothing(arena: Arena, lock: Mem
     assert one.log == ["started"]
 
 
-def test_a_leader_that_sees_another_holder_stops_at_once(arena: Arena, lock: MemoryLock) -> None:
+def test_a_leader_that_sees_another_holder_stops_at_once(arena: Arena, lock: FaultyLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     arena.let_pass(1)
@@ -276,7 +274,7 @@ def test_a_leader_that_sees_another_holder_stops_at_once(arena: Arena, lock: Mem
     assert one.elector.leader == "other"
 
 
-def test_a_second_process_with_our_identity_is_another_holder(arena: Arena, lock: MemoryLock) -> None:
+def test_a_second_process_with_our_identity_is_another_holder(arena: Arena, lock: FaultyLock) -> None:
     one = arena.candidate("same").start()
     assert one.started.wait(LONG)
     two = arena.candidate("same").start()
@@ -288,7 +286,7 @@ def test_a_second_process_with_our_identity_is_another_holder(arena: Arena, lock
     assert "another process holds the lock with the same identity, 'same'" in one.leadership.lost
 
 
-def test_a_deleted_lock_is_recreated_in_the_same_term(arena: Arena, lock: MemoryLock) -> None:
+def test_a_deleted_lock_is_recreated_in_the_same_term(arena: Arena, lock: FaultyLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     first = one.leadership.token
@@ -301,7 +299,7 @@ def test_a_deleted_lock_is_recreated_in_the_same_term(arena: Arena, lock: Memory
     assert one.leadership.token.lease_uid != first.lease_uid
 
 
-def test_a_missing_lock_is_created_and_acquired_one_lease_duration_later(arena: Arena, lock: MemoryLock) -> None:
+def test_a_missing_lock_is_created_and_acquired_one_lease_duration_later(arena: Arena, lock: FaultyLock) -> None:
     lock.delete()
     one = arena.candidate("a").start()
     took = arena.until(one.started.is_set, within=Config().max_failover())
@@ -309,7 +307,7 @@ def test_a_missing_lock_is_created_and_acquired_one_lease_duration_later(arena: 
     assert [event.type for event in one.events_of("NewLeader")] == ["NewLeader"]
 
 
-def test_a_dead_leader_is_replaced_within_the_bound(arena: Arena, lock: MemoryLock) -> None:
+def test_a_dead_leader_is_replaced_within_the_bound(arena: Arena, lock: FaultyLock) -> None:
     lock.write(OTHER)
     one = arena.candidate("a").start()
     took = arena.until(one.started.is_set, within=Config().max_failover())
@@ -318,7 +316,7 @@ def test_a_dead_leader_is_replaced_within_the_bound(arena: Arena, lock: MemoryLo
     assert [event.message for event in one.events_of("NewLeader")] == ["other became leader", "a became leader"]
 
 
-def test_of_several_candidates_one_leads_at_a_time_and_all_get_their_turn(arena: Arena, lock: MemoryLock) -> None:
+def test_of_several_candidates_one_leads_at_a_time_and_all_get_their_turn(arena: Arena, lock: FaultyLock) -> None:
     config = Config(3, 2, 0.4)
     candidates = [arena.candidate(name, config) for name in "abc"]
     for candidate in candidates:
@@ -341,7 +339,7 @@ def test_of_several_candidates_one_leads_at_a_time_and_all_get_their_turn(arena:
 # -- running again
 
 
-def test_an_elector_may_run_again_after_a_loss_and_takes_the_next_term(arena: Arena, lock: MemoryLock) -> None:
+def test_an_elector_may_run_again_after_a_loss_and_takes_the_next_term(arena: Arena, lock: FaultyLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     for verb in ("get", "update"):
@@ -365,7 +363,7 @@ def test_an_elector_cannot_run_twice_at_the_same_time(arena: Arena) -> None:
 # -- callbacks, health, metrics
 
 
-def test_on_new_leader_is_called_once_per_term(arena: Arena, lock: MemoryLock) -> None:
+def test_on_new_leader_is_called_once_per_term(arena: Arena, lock: FaultyLock) -> None:
     seen: list[str] = []
     lock.write(OTHER)
     one = arena.candidate("a", on_new_leader=seen.append).start()
@@ -379,7 +377,7 @@ def test_on_new_leader_is_called_once_per_term(arena: Arena, lock: MemoryLock) -
     assert seen == ["other", "third", "a"]
 
 
-def test_a_failing_callback_ends_nothing(arena: Arena, lock: MemoryLock, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_failing_callback_ends_nothing(arena: Arena, lock: FaultyLock, caplog: pytest.LogCaptureFixture) -> None:
     def fail(who: str) -> None:
         raise RuntimeError("callback")
 
@@ -392,7 +390,7 @@ def test_a_failing_callback_ends_nothing(arena: Arena, lock: MemoryLock, caplog:
 
 @pytest.mark.parametrize("error", [LockError("x"), ValueError("x"), OSError("x"), KeyError("x")])
 def test_any_lock_error_counts_as_a_failed_attempt_and_is_retried(
-    arena: Arena, lock: MemoryLock, error: Exception
+    arena: Arena, lock: FaultyLock, error: Exception
 ) -> None:
     lock.fail_next("get", error, count=3)
     one = arena.candidate("a").start()
@@ -400,7 +398,7 @@ def test_any_lock_error_counts_as_a_failed_attempt_and_is_retried(
     assert one.elector.failed_attempts == 3
 
 
-def test_release_is_tried_again_and_given_up_in_the_end(arena: Arena, lock: MemoryLock) -> None:
+def test_release_is_tried_again_and_given_up_in_the_end(arena: Arena, lock: FaultyLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     lock.fail_next("get", count=2)
@@ -417,7 +415,7 @@ def test_release_is_tried_again_and_given_up_in_the_end(arena: Arena, lock: Memo
     assert two.error is None
 
 
-def test_check_fails_if_a_worker_outlives_its_lease(arena: Arena, lock: MemoryLock) -> None:
+def test_check_fails_if_a_worker_outlives_its_lease(arena: Arena, lock: FaultyLock) -> None:
     one = arena.candidate("a")
     one.elector.check()
     one.finish.clear()
@@ -434,7 +432,7 @@ def test_check_fails_if_a_worker_outlives_its_lease(arena: Arena, lock: MemoryLo
     one.elector.check(tolerance=5)
 
 
-def test_metrics_show_who_leads_and_slow_renewals(arena: Arena, lock: MemoryLock) -> None:
+def test_metrics_show_who_leads_and_slow_renewals(arena: Arena, lock: FaultyLock) -> None:
     provider = PrometheusMetricsProvider()
     one = arena.candidate("a", name="mine", metrics=provider)
 
@@ -456,7 +454,7 @@ def test_metrics_show_who_leads_and_slow_renewals(arena: Arena, lock: MemoryLock
     assert read("leader_election_master_status") == 0
 
 
-def test_a_worker_that_returns_releases_the_lock(lock: MemoryLock) -> None:
+def test_a_worker_that_returns_releases_the_lock(lock: FaultyLock) -> None:
     done = threading.Event()
     elector = LeaderElector(lock, "a", on_started_leading=lambda leadership: done.set())
     elector.run(threading.Event())
@@ -481,4 +479,4 @@ def test_a_worker_that_ends_at_the_deadline_has_lost_its_lease_and_not_failed() 
             clock.late = 11.0
             leadership.guard()
 
-        LeaderElector(MemoryLock(), "a", on_started_leading=work, clock=clock).run(threading.Event())
+        LeaderElector(FaultyLock(), "a", on_started_leading=work, clock=clock).run(threading.Event())

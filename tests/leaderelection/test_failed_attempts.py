@@ -7,10 +7,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from leaderelection import Config, ElectionEvent, FailureReason, LockError, MemoryLock, Record
+from leaderelection import Config, ElectionEvent, FailureReason, LockError, Record
 from leaderelection.core import ElectorCore, Version
 from leaderelection.metrics import PrometheusMetricsProvider
 from tests.leaderelection.arena import Arena
+from tests.leaderelection.faulty_lock import FaultyLock
 from workqueue.testing import FakeClock
 
 LONG = 20.0
@@ -51,7 +52,7 @@ def test_a_candidate_waits_as_long_as_the_server_asks_but_at_most_one_lease_dura
     assert core.next_attempt(planned=104, now=102, retry_after=retry_after) == expected
 
 
-def test_a_throttled_leader_keeps_its_lease_and_sends_fewer_requests(arena: Arena, lock: MemoryLock) -> None:
+def test_a_throttled_leader_keeps_its_lease_and_sends_fewer_requests(arena: Arena, lock: FaultyLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     lock.fail_next("update", THROTTLED)
@@ -63,7 +64,7 @@ def test_a_throttled_leader_keeps_its_lease_and_sends_fewer_requests(arena: Aren
     assert one.elector.is_leader()
 
 
-def test_failed_attempts_are_counted_and_reported_by_reason(arena: Arena, lock: MemoryLock) -> None:
+def test_failed_attempts_are_counted_and_reported_by_reason(arena: Arena, lock: FaultyLock) -> None:
     provider = PrometheusMetricsProvider()
     lock.fail_next("get", LockError("no", reason=FailureReason.FORBIDDEN))
     lock.fail_next("get", ValueError("odd"))
@@ -79,7 +80,7 @@ def test_failed_attempts_are_counted_and_reported_by_reason(arena: Arena, lock: 
     assert reported == [("forbidden", "no"), ("other", "ValueError: odd")]
 
 
-def test_a_lost_race_is_reported_as_a_conflict_and_not_counted_as_a_failure(arena: Arena, lock: MemoryLock) -> None:
+def test_a_lost_race_is_reported_as_a_conflict_and_not_counted_as_a_failure(arena: Arena, lock: FaultyLock) -> None:
     def win(verb: str) -> None:
         if verb == "update":
             lock.hook = None
@@ -92,7 +93,7 @@ def test_a_lost_race_is_reported_as_a_conflict_and_not_counted_as_a_failure(aren
     assert one.elector.failed_attempts == 0
 
 
-def test_a_lease_that_was_not_renewed_names_the_last_error(arena: Arena, lock: MemoryLock) -> None:
+def test_a_lease_that_was_not_renewed_names_the_last_error(arena: Arena, lock: FaultyLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     for verb in ("get", "update"):
@@ -103,7 +104,7 @@ def test_a_lease_that_was_not_renewed_names_the_last_error(arena: Arena, lock: M
     )
 
 
-def test_a_lease_taken_by_another_process_is_not_blamed_on_an_earlier_error(arena: Arena, lock: MemoryLock) -> None:
+def test_a_lease_taken_by_another_process_is_not_blamed_on_an_earlier_error(arena: Arena, lock: FaultyLock) -> None:
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     lock.fail_next("update", LockError("connection refused"))
@@ -134,7 +135,7 @@ def test_the_margin_shrinks_by_the_longest_stall_of_the_process(arena: Arena) ->
 
 
 def test_the_margin_does_not_shrink_by_the_time_that_a_callback_takes(
-    arena: Arena, lock: MemoryLock, clock: FakeClock
+    arena: Arena, lock: FaultyLock, clock: FakeClock
 ) -> None:
     hung, go_on, reported = threading.Event(), threading.Event(), threading.Event()
 

@@ -9,15 +9,16 @@ from typing import Any
 
 import pytest
 
-from leaderelection import Config, ElectionConfigError, LeaderElector, LockError, MemoryLock, Record, Version
+from leaderelection import Config, ElectionConfigError, LeaderElector, LockError, Record, Version
 from leaderelection.core import ElectorCore, token_of
 from tests.leaderelection.arena import Arena
+from tests.leaderelection.faulty_lock import FaultyLock
 
 LONG = 20.0
 WALL = 1_700_000_000_000_000
 
 
-class LyingLock(MemoryLock):
+class LyingLock(FaultyLock):
     """Answers one verb with something else than what is stored, as long as `lies` is set."""
 
     def __init__(self, verb: str, answer: Any) -> None:
@@ -65,7 +66,7 @@ def test_an_elector_stops_cleanly_if_the_release_response_has_no_record(arena: A
 def test_requests_of_a_leader_are_cut_at_its_deadline(arena: Arena) -> None:
     timeouts: list[float] = []
 
-    class Watched(MemoryLock):
+    class Watched(FaultyLock):
         def update(self, record: Any, version: Any, timeout: float) -> Any:
             timeouts.append(round(timeout, 2))
             if len(timeouts) > 2:  # after the acquisition
@@ -147,7 +148,7 @@ class BrokenMetrics:
         raise RuntimeError("full")
 
 
-def test_failing_metrics_do_not_end_the_term(arena: Arena, lock: MemoryLock) -> None:
+def test_failing_metrics_do_not_end_the_term(arena: Arena, lock: FaultyLock) -> None:
     one = arena.candidate("a", metrics=BrokenMetrics()).start()
     assert one.started.wait(LONG)
     lock.write(lock.record)  # type: ignore[arg-type] # so that a renewal has to read first
@@ -159,7 +160,7 @@ def test_failing_metrics_do_not_end_the_term(arena: Arena, lock: MemoryLock) -> 
 
 
 @pytest.mark.parametrize("callback", ["on_new_leader", "on_event"])
-def test_an_elector_that_was_ended_by_a_callback_that_exits_does_not_lead(lock: MemoryLock, callback: str) -> None:
+def test_an_elector_that_was_ended_by_a_callback_that_exits_does_not_lead(lock: FaultyLock, callback: str) -> None:
     def leave(_: object) -> None:
         raise SystemExit(3)
 
@@ -171,13 +172,13 @@ def test_an_elector_that_was_ended_by_a_callback_that_exits_does_not_lead(lock: 
 
 
 @pytest.mark.parametrize("timeout", [math.nan, -1])
-def test_an_invalid_worker_timeout_is_refused(lock: MemoryLock, timeout: float) -> None:
+def test_an_invalid_worker_timeout_is_refused(lock: FaultyLock, timeout: float) -> None:
     with pytest.raises(ElectionConfigError, match="worker_timeout"):
         LeaderElector(lock, "a", on_started_leading=lambda _: None, worker_timeout=timeout)
 
 
 @pytest.mark.parametrize("identity", ["", None, 5])
-def test_an_empty_or_non_string_identity_is_refused(lock: MemoryLock, identity: Any) -> None:
+def test_an_empty_or_non_string_identity_is_refused(lock: FaultyLock, identity: Any) -> None:
     with pytest.raises(ElectionConfigError, match="identity"):
         LeaderElector(lock, identity, on_started_leading=lambda _: None)
 

@@ -8,15 +8,16 @@ from collections.abc import Callable
 
 import pytest
 
-from leaderelection import LeaderElector, Leadership, MemoryLock, WorkerStuck
+from leaderelection import LeaderElector, Leadership, WorkerStuck
 from leaderelection.metrics import PrometheusMetricsProvider
+from tests.leaderelection.faulty_lock import FaultyLock
 from workqueue.testing import FakeClock
 
 LONG = 20.0
 
 
 def test_an_interrupt_stops_the_worker_releases_the_lock_and_leaves_no_thread(
-    lock: MemoryLock, living_threads: Callable[[], list[str]]
+    lock: FaultyLock, living_threads: Callable[[], list[str]]
 ) -> None:
     provider = PrometheusMetricsProvider()
 
@@ -46,7 +47,7 @@ def test_an_interrupt_stops_the_worker_releases_the_lock_and_leaves_no_thread(
     elector.check()
 
 
-def test_a_second_interrupt_does_not_wait_for_the_worker_and_leaves_the_lock_to_expire(lock: MemoryLock) -> None:
+def test_a_second_interrupt_does_not_wait_for_the_worker_and_leaves_the_lock_to_expire(lock: FaultyLock) -> None:
     release = threading.Event()
 
     def work(leadership: Leadership) -> None:

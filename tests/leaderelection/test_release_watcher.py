@@ -11,9 +11,10 @@ import pytest
 
 from informers import Client, ObjectKey
 from informers.errors import ForbiddenError, ServiceUnavailableError, TooManyRequestsError
-from leaderelection import Changes, Config, LeaderElector, LeaseLock, MemoryLock, Record, Version
+from leaderelection import Changes, Config, LeaderElector, LeaseLock, Record, Version
 from pysedna.testing import ControlPlane, FakeClient
 from tests.leaderelection.arena import Arena
+from tests.leaderelection.faulty_lock import FaultyLock
 from tests.support.cluster import Cluster
 from tests.support.waiting import eventually
 
@@ -134,7 +135,7 @@ def test_a_watch_that_fails_or_ends_is_opened_again_by_the_next_attempt(candidat
 
 
 def test_a_lock_that_raises_instead_of_a_watch_is_polled(arena: Arena) -> None:
-    class Unwatchable(MemoryLock):
+    class Unwatchable(FaultyLock):
         def watch(self, version: Version) -> Changes:
             raise OSError("no more sockets")
 

@@ -15,11 +15,11 @@ from leaderelection import (
     Leadership,
     LeaseLock,
     Lock,
-    MemoryLock,
     NotLeading,
     Record,
     ShardElector,
 )
+from tests.leaderelection.faulty_lock import FaultyLock
 from tests.support.cluster import Cluster
 from tests.support.waiting import eventually
 
@@ -76,7 +76,7 @@ def balanced(replicas: list[Replica]) -> bool:
 
 
 def test_ten_replicas_share_the_buckets_despite_conflicts_and_the_last_one_releases_the_lock(start: Start) -> None:
-    lock = MemoryLock()
+    lock = FaultyLock()
     lock.hook = lambda verb: time.sleep(0.001)  # others write between a read and its write
     replicas = [start(lock) for _ in range(10)]
     eventually(lambda: balanced(replicas))
@@ -89,7 +89,7 @@ def test_ten_replicas_share_the_buckets_despite_conflicts_and_the_last_one_relea
 
 
 def test_a_bucket_moves_only_after_it_was_drained(start: Start) -> None:
-    lock = MemoryLock()
+    lock = FaultyLock()
     first = start(lock, drains=False)
     eventually(lambda: balanced([first]))
     second = start(lock)
@@ -103,7 +103,7 @@ def test_a_bucket_moves_only_after_it_was_drained(start: Start) -> None:
 
 
 def test_a_member_that_sees_another_holder_loses_its_lease(start: Start) -> None:
-    lock = MemoryLock()
+    lock = FaultyLock()
     replica = start(lock)
     eventually(lambda: replica.leadership)
     lock.write(Record("plain", 15))

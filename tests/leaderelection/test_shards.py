@@ -11,9 +11,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from leaderelection import BUCKETS, Config, LockConflict, MemoryLock, Record, bucket_of
+from leaderelection import BUCKETS, Config, LockConflict, Record, bucket_of
 from leaderelection.core import ElectorCore, Write
 from leaderelection.shards import LEADER, SHARDED, ShardCore
+from tests.leaderelection.faulty_lock import FaultyLock
 
 TICK = 0.25  # seconds that each half of a request takes
 DRIFT = 0.1
@@ -96,7 +97,7 @@ class World:
     def __init__(self, seed: int = 0) -> None:
         self.random = random.Random(seed)
         self.time = 0.0
-        self.lock = MemoryLock()
+        self.lock = FaultyLock()
         self.backup = self.lock.record
         self.delayed: list[Write] = []
         self.processes: list[Process] = []
