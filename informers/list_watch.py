@@ -37,7 +37,7 @@ class ObjectList(msgspec.Struct, Generic[ModelT], frozen=True):
 
     `continue_` is the token for the next page, "" on the last one. `remaining` is the server's estimate of how
     many items follow. `unreadable` has one entry per item that could not be decoded: its key, or None if the key is
-    unreadable too. `size` is the length of the response body in bytes, 0 if there was none.
+    unreadable too.
     """
 
     items: Sequence[ModelT]
@@ -45,7 +45,6 @@ class ObjectList(msgspec.Struct, Generic[ModelT], frozen=True):
     continue_: str = ""
     remaining: int | None = None
     unreadable: Sequence[ObjectKey | None] = ()
-    size: int = 0
 
     def __iter__(self) -> Iterator[ModelT]:
         return iter(self.items)

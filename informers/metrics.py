@@ -41,16 +41,12 @@ class RequestMetrics:
     a retried request counts twice. For a watch, only opening it is counted.
 
     :param registry: where to register; None creates a new registry, available as the attribute `registry`
-    :param then: also called with each trace, for example to log requests
     """
 
-    def __init__(
-        self, registry: CollectorRegistry | None = None, *, then: Callable[[RequestTrace], None] | None = None
-    ) -> None:
+    def __init__(self, registry: CollectorRegistry | None = None) -> None:
         from prometheus_client import CollectorRegistry, Counter, Histogram
 
         self.registry = CollectorRegistry() if registry is None else registry
-        self._then = then
         self._series = lru_cache(maxsize=256)(self._find_series)  # finding them takes longer than counting
         self._requests = Counter(
             "rest_client_requests_total",
@@ -75,8 +71,6 @@ class RequestMetrics:
         seconds.observe(trace.seconds)
         sent.observe(trace.sent_bytes)
         received.observe(trace.received_bytes)
-        if self._then is not None:
-            self._then(trace)
 
     def _find_series(self, status: int | None, method: str, origin: str) -> tuple[Any, ...]:
         host = urlsplit(origin).netloc

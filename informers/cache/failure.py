@@ -8,7 +8,6 @@ known here and nowhere else. No I/O.
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from enum import Enum
 
@@ -151,10 +150,5 @@ def _is_too_large(error: ApiError) -> bool:
     return any(
         _TOO_LARGE_CAUSE in (cause.get("reason"), cause.get("type"))
         or _TOO_LARGE_PHRASE in str(cause.get("message", ""))
-        for cause in _causes(error.details)
+        for cause in error.causes
     )
-
-
-def _causes(details: object) -> Iterable[Mapping[str, object]]:
-    causes = details.get("causes") if isinstance(details, Mapping) else None
-    return [cause for cause in causes or () if isinstance(cause, Mapping)]

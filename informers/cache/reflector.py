@@ -255,16 +255,12 @@ class Reflector:
             resource_version=core.version,
             listed=core.snapshots > 0,
             last_error=counters.last_error,
-            last_error_age=age(counters.last_error_at),
             failing_age=None if failure is None else age(counters.failing_since),
             failure="" if failure is None else failure.kind.value,
-            last_list_age=age(counters.last_list_at),
-            last_event_age=age(counters.last_event_at),
             connected_age=age(core.opened_at),
             lag=age(core.current_at),
             last_unreadable=last_unreadable,
             snapshots=core.snapshots,
-            list_bytes=counters.list_bytes,
             watch_list=core.watch_list,
             **counts,
         )
@@ -373,7 +369,6 @@ class Reflector:
     def _list(self, step: RequestList) -> None:
         if step.continue_ is None:
             self._begin_list(step.resource_version)
-            self._counters.list_bytes = 0
         self._counters.counts["lists"] += 1
         try:
             answer = self._source.list(
@@ -396,7 +391,6 @@ class Reflector:
         for obj in answer.items:
             self._collected[obj.key] = obj
         self._keep_unreadable(answer.unreadable)
-        self._counters.list_bytes = max(self._counters.list_bytes, answer.size)
         if verdict is Verdict.SNAPSHOT:
             self._fill(self._core.version)
 
@@ -417,7 +411,6 @@ class Reflector:
             self._counters.record_sink_error("a list", error)
             self._core.on_sink_error(self._clock.now(), error)
             return False
-        self._counters.last_list_at = self._clock.now()
         self._listed_as_of = self._list_requested_at
         self._notify()
         return True
@@ -496,7 +489,7 @@ class Reflector:
         version: str = changes[-1].object.resource_version  # type: ignore[union-attr]
         added = DeltaType.ADDED in [change.type for change in changes]
         verdict = self._core.on_changes(now, len(changes), version, added=added)
-        self._counters.record_events(now, len(changes))
+        self._counters.counts["events"] += len(changes)
         if verdict is Verdict.COLLECT:
             for change in changes:
                 self._collect(EVENT_TYPES[change.type], change.object)  # type: ignore[arg-type]
@@ -542,7 +535,7 @@ class Reflector:
         if kind == "BOOKMARK":  # it may move the deadline forward, so wake up the keeper
             with self._condition:
                 self._condition.notify_all()
-        self._counters.record_events(now)
+        self._counters.counts["events"] += 1
         if verdict is Verdict.APPLY:
             self._apply(kind, obj)
         elif verdict is Verdict.COLLECT:

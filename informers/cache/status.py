@@ -33,9 +33,7 @@ class ReflectorStatus:
     `failing_age` is the time since requests have been failing, None if the last one succeeded. `failure` is the kind of
     the current failure, such as "refused", "connection", "forbidden" or "not found" (the kind is not served), or "".
 
-    `list_bytes` is the size of the largest page of the last list, which is held in memory while it is
-    decoded. `unreadable` counts list items and events that could not be decoded; `last_unreadable` describes the last
-    one.
+    `unreadable` counts list items and events that could not be decoded; `last_unreadable` describes the last one.
     """
 
     source: str
@@ -43,11 +41,8 @@ class ReflectorStatus:
     resource_version: str
     listed: bool
     last_error: str
-    last_error_age: float | None
     failing_age: float | None
     failure: str
-    last_list_age: float | None
-    last_event_age: float | None
     connected_age: float | None
     lag: float | None
     lists: int
@@ -58,7 +53,6 @@ class ReflectorStatus:
     sink_errors: int
     unreadable: int
     last_unreadable: str
-    list_bytes: int
     watch_list: bool
 
 
@@ -109,21 +103,12 @@ class ReflectorCounters:
 
     def __init__(self, name: str, log: logging.Logger) -> None:
         self.counts = dict.fromkeys(("lists", "watches", "events", "failures", "sink_errors", "unreadable"), 0)
-        self.list_bytes = 0
         self.last_unreadable = ""
         self.last_error = ""
-        self.last_error_at: float | None = None
         self.failing_since: float | None = None
-        self.last_list_at: float | None = None
-        self.last_event_at: float | None = None
         self._name = name
         self._log = log
         self._logged = ("", 0.0)
-
-    def record_events(self, now: float, count: int = 1) -> None:
-        """Record that `count` events were received."""
-        self.counts["events"] += count
-        self.last_event_at = now
 
     def record_unreadable(self, key: object | None) -> None:
         """Record a list item that could not be decoded, with its key if that could be read."""
@@ -149,7 +134,6 @@ class ReflectorCounters:
         """Record and log a failed request. The same message is logged at most once per minute."""
         self.counts["failures"] += 1
         self.last_error = failure.message
-        self.last_error_at = now
         if self.failing_since is None:
             self.failing_since = now
         message, at = self._logged

@@ -216,30 +216,17 @@ class Client:
         :param api_version: such as "apps/v1"; or the API version and the kind as a pair; or a model class (see
             `informers.kind_of`), whose instances are then returned instead of `Object`s
         :param kind: such as "Deployment"; omit it after a pair or a class
+        :raises TypeError: the arguments do not name a kind
         """
         model = api_version if isinstance(api_version, type) else Object
         api_version, kind = as_kind(api_version, kind)
-        return self._resource(api_version, kind=kind, model=model)
-
-    def resource_by_plural(self, api_version: str, plural: str) -> Resource:
-        """Return access to a resource by its plural, as used in URL paths and RBAC rules. Does no I/O.
-
-        :param api_version: such as "apps/v1"
-        :param plural: such as "deployments"
-        """
-        return self._resource(api_version, plural=plural)
-
-    def _resource(
-        self, api_version: str, *, kind: str = "", plural: str = "", model: type[Any] = Object
-    ) -> Resource[Any]:
-        for name, value in (("api_version", api_version), ("plural" if plural else "kind", plural or kind)):
-            if not isinstance(value, str) or not value:
+        for name, value in (("api_version", api_version), ("kind", kind)):
+            if not value:
                 raise TypeError(f"{name}: expected a non-empty string, got {value!r:.100}")
         return Resource(
             self._backend,
             api_version,
-            kind=kind,
-            plural=plural,
+            kind,
             model=model,
             timeout=self._timeout,
             cache=self._cache,

@@ -112,7 +112,7 @@ class ObjectDecoder:
         unreadable: list[ObjectKey | None] = []
         for _ in range(len(page.items or ()) - len(items)):
             unreadable.append(self._unreadable(None, KeyError("name")))
-        return _object_list(page, items, unreadable, len(body))
+        return _object_list(page, items, unreadable)
 
     def _fallback_page(self, body: bytes) -> ObjectList:
         """Decode a list whose objects have unknown fields or are invalid."""
@@ -136,7 +136,7 @@ class ObjectDecoder:
             else:
                 unreadable.append(self._unreadable(None, KeyError("name")))
         self._shape = self._shape.with_fields(seen)
-        return _object_list(page, items, unreadable, len(body))
+        return _object_list(page, items, unreadable)
 
     def _loose_page(self, body: bytes) -> ObjectList:
         """Decode a list with items that are not JSON objects or are nested too deeply."""
@@ -155,7 +155,7 @@ class ObjectDecoder:
                 unreadable.append(self._unreadable(_key_of_item(raw), error))
             else:
                 items.append(obj)
-        return _object_list(page, items, unreadable, len(body))
+        return _object_list(page, items, unreadable)
 
     def _unreadable(self, key: ObjectKey | None, error: Exception) -> ObjectKey | None:
         where = f"{self.source.kind} {key}" if key else f"a {self.source.kind} with an unreadable key"
@@ -261,13 +261,13 @@ def _split_fields(raw: msgspec.Raw) -> _Fields:
 
 
 def _object_list(
-    page: PageOf | _Page | _LoosePage, items: list[Object], unreadable: list[ObjectKey | None], size: int
+    page: PageOf | _Page | _LoosePage, items: list[Object], unreadable: list[ObjectKey | None]
 ) -> ObjectList:
     if not page.items and not page.kind:  # an API server always sends a kind; a proxy may return any JSON object
         raise MalformedResponseError("the response is not a list: it has neither a kind nor items")
     meta = page.metadata
     version, token = meta.resourceVersion or "", meta.continue_ or ""
-    return ObjectList(items, version, token, meta.remainingItemCount, unreadable, size)
+    return ObjectList(items, version, token, meta.remainingItemCount, unreadable)
 
 
 def _event_error(line: bytes | bytearray | memoryview) -> ApiError:

@@ -87,7 +87,6 @@ class Resource(Generic[ModelT]):
     :param backend: executes the requests
     :param api_version: such as "apps/v1"
     :param kind: such as "Deployment"
-    :param plural: such as "deployments"; used if `kind` is empty
     :param model: the class of the objects that are returned
     :param timeout: the default total time of a call, in seconds; None means no limit
     :param cache: holds the decoded fields of objects; shared by all resources of a client
@@ -99,9 +98,8 @@ class Resource(Generic[ModelT]):
         self,
         backend: Backend,
         api_version: str,
+        kind: str,
         *,
-        kind: str = "",
-        plural: str = "",
         model: type[Any] = Object,
         timeout: float | None = 30.0,
         cache: FieldCache | None = None,
@@ -111,7 +109,7 @@ class Resource(Generic[ModelT]):
         self.api_version = api_version
         self._backend = backend
         self._model: type[ModelT] = model
-        self._wanted = {"kind": kind} if kind else {"plural": plural}
+        self._kind = kind
         self._timeout = timeout
         self._cache = FieldCache() if cache is None else cache
         self._compression = compression
@@ -134,7 +132,7 @@ class Resource(Generic[ModelT]):
 
     @property
     def _name(self) -> str:
-        return f"{self.api_version} {next(iter(self._wanted.values()))}"
+        return f"{self.api_version} {self._kind}"
 
     def info(self, *, timeout: float | None = None) -> ResourceInfo:
         """Return what discovery says about the resource. The first call asks the server.
@@ -144,7 +142,7 @@ class Resource(Generic[ModelT]):
         """
         info = self._info
         if info is None:
-            info = self._backend.resolve(self.api_version, **self._wanted, timeout=self._time(timeout))
+            info = self._backend.resolve(self.api_version, kind=self._kind, timeout=self._time(timeout))
             self._decoders, self._info = {}, info
         return info
 

@@ -7,10 +7,11 @@ server and the network do. So it needs no list of expected events, and works in 
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable, Iterable, Mapping
-from typing import Protocol
 
 from informers.cache.event import Event, EventType, Reason
+from informers.cache.shared_informer import SharedInformer
 from informers.key import ObjectKey
 from informers.list_watch import ListWatch
 from informers.objects.object import Object
@@ -140,18 +141,7 @@ class HistoryChecker:
         return ""
 
 
-class _Cached(Protocol):
-    """The part of an informer that is compared."""
-
-    @property
-    def lister(self) -> _Lister: ...
-
-
-class _Lister(Protocol):
-    def list(self) -> Iterable[Object]: ...
-
-
-def assert_cache_matches(informer: _Cached, source: ListWatch, timeout: float = 10.0) -> None:
+def assert_cache_matches(informer: SharedInformer, source: ListWatch, timeout: float = 10.0) -> None:
     """Wait until an informer's cache equals a new list from its source, by key, uid and version.
 
     Meant for tests, and for a single check of a running program; not for continuous monitoring.
@@ -164,7 +154,6 @@ def assert_cache_matches(informer: _Cached, source: ListWatch, timeout: float = 
     """
     clock = MonotonicClock()
     deadline = clock.now() + timeout
-    condition = threading.Condition()
     while True:
         listed = {obj.key: obj for obj in _all(source, max(1.0, deadline - clock.now()))}
         differences = _differences({obj.key: obj for obj in informer.lister.list()}, listed.values())
@@ -172,8 +161,7 @@ def assert_cache_matches(informer: _Cached, source: ListWatch, timeout: float = 
             return
         if clock.now() >= deadline:
             raise AssertionError(f"the cache differs from the source: {'; '.join(differences)}")
-        with condition:
-            condition.wait(_POLL_INTERVAL)
+        time.sleep(_POLL_INTERVAL)
 
 
 def _all(source: ListWatch, timeout: float) -> Iterable[Object]:

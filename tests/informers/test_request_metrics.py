@@ -14,8 +14,7 @@ def trace(status=200, verb="get", error=""):
 
 def test_attempts_are_counted_by_code_and_timed_by_method():
     registry = CollectorRegistry()
-    seen = []
-    metrics = RequestMetrics(registry, then=seen.append)
+    metrics = RequestMetrics(registry)
     for request in (trace(), trace(), trace(429), trace(None, error="refused"), trace(verb="list")):
         metrics(request)
 
@@ -28,7 +27,6 @@ def test_attempts_are_counted_by_code_and_timed_by_method():
     assert registry.get_sample_value("rest_client_request_duration_seconds_count", labels) == 5
     assert registry.get_sample_value("rest_client_response_size_bytes_sum", labels) == 500
     assert registry.get_sample_value("rest_client_request_size_bytes_sum", labels) == 50
-    assert len(seen) == 5
 
 
 def test_two_clients_may_have_registries_of_their_own():

@@ -262,7 +262,7 @@ def test_the_client_of_a_run_records_its_writes() -> None:
 
     client = FakeClient()
     context = Attempt(client, on_write=on_write)
-    maps = context.client.resource_by_plural("v1", "configmaps")
+    maps = context.client.resource("v1", "ConfigMap")
     maps.create({"metadata": {"name": "not", "namespace": "ns"}}, dry_run=True)
     created = maps.create({"metadata": {"name": "a", "namespace": "ns", "finalizers": ["example.com/wait"]}})
     marked = maps.delete(created.key)

@@ -199,15 +199,6 @@ def test_a_delete_with_a_failed_precondition_is_a_conflict(maps):
     assert maps.delete("ns/a", uid=created.uid, resource_version=created.resource_version) is None
 
 
-def test_resources_are_found_by_plural_too(client):
-    client.resource("v1", "ConfigMap").create(config_map())
-    maps = client.resource_by_plural("v1", "configmaps")
-    assert maps.info().kind == "ConfigMap"
-    assert [obj.kind for obj in maps.list()] == ["ConfigMap"]
-    with pytest.raises(KindNotFoundError):
-        client.resource_by_plural("v1", "unknowns").list()
-
-
 def test_the_description_of_a_resource_names_kind_namespace_and_selector(maps):
     assert maps.description == "v1 ConfigMap at fake://store"
     source = maps.list_watch(namespace="ns", label_selector="a=b")
