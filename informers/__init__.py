@@ -21,9 +21,10 @@ from informers.cache.factory import SharedInformerFactory
 from informers.cache.handlers import HandlerStatistics, Registration
 from informers.cache.indexer import NAMESPACE_INDEX, Indexer, IndexFunction, field_index
 from informers.cache.lister import Lister
-from informers.cache.reflector import Reflector, Sink
+from informers.cache.reflector import Reflector
 from informers.cache.reflector_core import ReflectorConfig
 from informers.cache.shared_informer import SharedInformer
+from informers.cache.sink import Sink
 from informers.cache.status import InformerStatus, ReflectorStatus
 from informers.cache.wait_for_sync import wait_for_sync
 from informers.errors import (

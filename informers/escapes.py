@@ -14,8 +14,6 @@ from bisect import bisect_left
 from collections.abc import Callable, Collection, Iterator
 from urllib.parse import unquote
 
-__all__ = ["find_escaped"]
-
 _MAX_LAYERS = 4
 _CONTROLS = dict(zip("abfnrtv", "\a\b\f\n\r\t\v", strict=True))
 

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-__all__ = ["ObjectKey", "as_key"]
-
 
 class ObjectKey(NamedTuple):
     """A namespace (empty for cluster-scoped objects) and a name. Hashable, sortable, equal to a tuple.

@@ -19,8 +19,6 @@ from informers.objects.compression import Compress
 from informers.objects.models import ModelT
 from informers.objects.object import Object
 
-__all__ = ["ListWatch", "ObjectList", "Outage", "Versions", "WatchListSupport", "WatchEvent", "WatchStream"]
-
 Versions = dict[ObjectKey, tuple[str, str]]
 """The uid and the resourceVersion of each object."""
 

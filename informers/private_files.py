@@ -14,8 +14,6 @@ import sys
 import tempfile
 from pathlib import Path
 
-__all__ = ["make_trusted_directory", "trusted_path", "write_private"]
-
 _MAX_LINKS = 40  # as in Linux
 
 

@@ -11,8 +11,6 @@ import time
 
 from workqueue.clock import MonotonicClock
 
-__all__ = ["WAKE_INTERVAL", "BootClock"]
-
 WAKE_INTERVAL = 0.25
 """The longest timeout, in seconds, to use for one wait on this clock before reading it again."""
 

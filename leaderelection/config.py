@@ -18,8 +18,6 @@ from dataclasses import dataclass
 
 from leaderelection.errors import ElectionConfigError
 
-__all__ = ["Config"]
-
 _MAX_LEASE_DURATION = 2**31 - 1  # an int32 in the API
 
 

@@ -42,7 +42,6 @@ from workqueue.fork import after_fork
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-__all__ = ["LeaderElector"]
 
 _log = logging.getLogger(__name__)
 _RELEASE_SPREAD = 0.25  # seconds over which candidates spread their attempts after a release

@@ -25,7 +25,6 @@ if TYPE_CHECKING:
     from informers.objects.object import Object
     from informers.rest.resource import Resource
 
-__all__ = ["FENCING_ANNOTATION", "fenced_update"]
 
 FENCING_ANNOTATION = "leaderelection.pysedna.io/fencing-token"
 """The mark: `FencingToken.resource_version` of the term that wrote the object last."""

@@ -11,8 +11,6 @@ from leaderelection.errors import FailureReason, NotLeading
 from workqueue.clock import Clock
 from workqueue.fork import after_fork
 
-__all__ = ["ElectionEvent", "ElectionEventType", "Leadership"]
-
 
 class ElectionEventType(StrEnum):
     """The types of `ElectionEvent`."""

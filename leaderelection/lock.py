@@ -39,8 +39,6 @@ if TYPE_CHECKING:
     from informers.objects.object import Object
     from informers.rest.client import Client
 
-__all__ = ["Changes", "LeaseLock", "Lock", "MemoryLock", "WatchableLock"]
-
 
 _TABLE_ANNOTATION = "leaderelection.pysedna.io/shards"
 _CONNECT_SECONDS = 10.0

@@ -15,8 +15,6 @@ from leaderelection.errors import FailureReason, LockError
 from leaderelection.lock import Changes, Lock, WatchableLock
 from leaderelection.reporter import describe
 
-__all__ = ["ReleaseWatcher"]
-
 _log = logging.getLogger(__name__)
 
 

@@ -10,8 +10,6 @@ from leaderelection.errors import FailureReason, LockConflict, LockError
 from leaderelection.leadership import ElectionEvent, ElectionEventType
 from leaderelection.metrics import ElectorMetrics, MetricsProvider
 
-__all__ = ["Reporter"]
-
 _log = logging.getLogger(__name__)
 
 

@@ -22,8 +22,6 @@ from leaderelection.lock import Lock
 from leaderelection.release_watcher import ReleaseWatcher
 from leaderelection.shards import BUCKETS, LEADER, ShardCore
 
-__all__ = ["Assignment", "ShardElector"]
-
 _log = logging.getLogger(__name__)
 _SPREAD = 0.2  # seconds over which members spread their early writes
 

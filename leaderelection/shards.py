@@ -32,8 +32,6 @@ import msgspec
 from leaderelection.config import Config
 from leaderelection.core import ElectorCore, Record, Term, Write, token_of
 
-__all__ = ["BUCKETS", "LEADER", "SHARDED", "Member", "ShardCore", "bucket_of"]
-
 BUCKETS = 128
 """The number of buckets. Replicas beyond this number get none."""
 LEADER = BUCKETS

@@ -20,8 +20,6 @@ from workqueue.core import Entry
 from workqueue.errors import GetTimeout, ShutDown
 from workqueue.shell import QueueShell, deadline, validate_limit
 
-__all__ = ["AsyncWorkQueue"]
-
 T = TypeVar("T", bound=Hashable)
 
 

@@ -14,8 +14,6 @@ from typing import TYPE_CHECKING, Protocol
 if TYPE_CHECKING:
     import asyncio
 
-__all__ = ["Clock", "Deadline", "MonotonicClock", "validate_timeout"]
-
 
 class Clock(Protocol):
     """A monotonic clock in seconds, with which threads and tasks can wait.

@@ -14,8 +14,6 @@ from contextlib import ExitStack
 from typing import Any, TypeVar
 from weakref import WeakKeyDictionary
 
-__all__ = ["after_fork", "disown_socket"]
-
 T = TypeVar("T")
 
 _repairs: WeakKeyDictionary[Any, Callable[[Any], None]] = WeakKeyDictionary()

@@ -19,19 +19,6 @@ from typing import Generic, Protocol, TypeVar, runtime_checkable
 from workqueue.clock import Clock, MonotonicClock
 from workqueue.fork import after_fork
 
-__all__ = [
-    "BucketRateLimiter",
-    "ItemExponentialFailureRateLimiter",
-    "ItemFastSlowRateLimiter",
-    "MaxOfRateLimiter",
-    "RateLimiter",
-    "UsageAware",
-    "WithMaxWaitRateLimiter",
-    "default_controller_rate_limiter",
-    "default_item_based_rate_limiter",
-    "exponential_delay",
-]
-
 T = TypeVar("T", bound=Hashable)
 T_contra = TypeVar("T_contra", contravariant=True)
 

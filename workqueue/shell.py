@@ -20,8 +20,6 @@ from workqueue.core import Entry, QueueState, Statistics, require_hashable
 from workqueue.metrics import MetricsProvider, QueueMetrics
 from workqueue.rate_limiters import ItemExponentialFailureRateLimiter, RateLimiter, UsageAware
 
-__all__ = ["QueueShell", "validate_limit", "deadline"]
-
 _log = logging.getLogger(__name__)
 
 T = TypeVar("T", bound=Hashable)

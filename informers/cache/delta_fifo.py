@@ -22,8 +22,6 @@ from informers.objects.object import Object
 from informers.objects.resource_version import is_older
 from workqueue.clock import Clock, MonotonicClock
 
-__all__ = ["Delta", "DeltaFIFO", "DeltaType", "Deltas", "Tombstone"]
-
 
 class DeltaType(Enum):
     """The type of a change. REPLACED: the object is part of a new list. SYNC: unchanged, repeated by a resync."""

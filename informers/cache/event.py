@@ -8,12 +8,6 @@ import msgspec
 
 from informers.objects.object import Object
 
-__all__ = [
-    "Event",
-    "EventType",
-    "Reason",
-]
-
 
 class EventType(Enum):
     """What happened to an object."""

@@ -23,8 +23,6 @@ from informers.objects.selectors import FieldSelector, LabelSelector
 from workqueue.clock import Clock, Deadline
 from workqueue.fork import after_fork
 
-__all__ = ["SharedInformerFactory"]
-
 
 class _Default(Enum):
     FACTORY = "the factory's"

@@ -19,8 +19,6 @@ from informers.objects.object import Object
 from informers.redaction import redact_record
 from workqueue.clock import Clock, Deadline
 
-__all__ = ["Delivery", "EventHandler", "HandlerStatistics", "Registration"]
-
 _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 

@@ -20,14 +20,6 @@ from informers.objects.field import Field
 from informers.objects.object import Object, share_key
 from informers.redaction import brief_repr
 
-__all__ = [
-    "IndexFunction",
-    "Indexer",
-    "NAMESPACE_INDEX",
-    "field_index",
-    "namespace_index",
-]
-
 NAMESPACE_INDEX = "namespace"
 
 IndexFunction = Callable[[Object], Iterable[str]]

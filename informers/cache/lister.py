@@ -13,8 +13,6 @@ from informers.objects.models import ModelT, from_object
 from informers.objects.object import Object
 from informers.objects.selectors import LabelSelector
 
-__all__ = ["Lister"]
-
 T = TypeVar("T")
 
 

@@ -12,9 +12,6 @@ from collections.abc import Hashable, Sequence
 
 from informers.cache.event import Event, EventType, Reason
 
-__all__ = ["SYNCED", "Batch", "Pending", "merge"]
-
-
 _INITIAL = Reason.INITIAL
 
 

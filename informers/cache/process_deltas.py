@@ -14,11 +14,6 @@ from informers.key import ObjectKey
 from informers.objects.object import Object
 from informers.objects.resource_version import is_older
 
-__all__ = [
-    "apply_batch",
-    "apply_deltas",
-]
-
 
 def apply_deltas(
     deltas: Iterable[Delta], cached: Object | None, *, is_initial: bool, events: list[Event]

@@ -35,8 +35,6 @@ from informers.objects.resource_version import has_reached, is_number, is_older
 from informers.redaction import redact_record
 from workqueue.clock import Clock, Deadline, MonotonicClock
 
-__all__ = ["Reflector", "Sink"]
-
 _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 

@@ -58,8 +58,6 @@ from informers.redaction import redact_record
 from workqueue.clock import Clock, Deadline, MonotonicClock
 from workqueue.fork import after_fork
 
-__all__ = ["SharedInformer"]
-
 _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 

@@ -10,8 +10,6 @@ from informers.key import ObjectKey
 from informers.list_watch import Versions, WatchEvent
 from informers.objects.object import Object
 
-__all__ = ["EVENT_TYPES", "QueueSink", "Sink", "runs"]
-
 _DELTA_TYPES = {"ADDED": DeltaType.ADDED, "MODIFIED": DeltaType.UPDATED, "DELETED": DeltaType.DELETED}
 EVENT_TYPES = {delta_type: event_type for event_type, delta_type in _DELTA_TYPES.items()}
 

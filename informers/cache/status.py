@@ -11,13 +11,6 @@ from informers.cache.failure import Failure
 from informers.cache.handlers import HandlerStatistics
 from informers.list_watch import WatchStream
 
-__all__ = [
-    "InformerStatus",
-    "ReflectorCounters",
-    "MetricsProvider",
-    "ReflectorStatus",
-]
-
 
 @dataclass(frozen=True, slots=True)
 class ReflectorStatus:

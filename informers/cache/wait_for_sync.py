@@ -10,14 +10,6 @@ from typing import Protocol
 from informers.errors import SyncError, SyncTimeout, Timeout
 from workqueue.clock import Clock, Deadline
 
-__all__ = [
-    "ChangeSignal",
-    "LOG_INTERVAL",
-    "Syncing",
-    "by_reason",
-    "wait_for_sync",
-]
-
 _log = logging.getLogger(__name__)
 
 LOG_INTERVAL = 10.0

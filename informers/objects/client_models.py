@@ -12,8 +12,6 @@ from typing import Any, TypeVar
 
 import msgspec
 
-__all__ = ["model_builder", "official_kind"]
-
 S = TypeVar("S")
 
 # The name of a model has its version and kind, but its group only where two groups use the same name.

@@ -14,8 +14,6 @@ from typing import Any
 from informers.objects.direct_zstd import DirectZstd
 from workqueue.fork import after_fork
 
-__all__ = ["Codec", "is_json"]
-
 zstd: Any = None
 try:
     if sys.version_info >= (3, 14):

@@ -19,8 +19,6 @@ from informers.objects.codec import Codec
 from informers.objects.object import Object, compress, memory_size
 from workqueue.fork import after_fork
 
-__all__ = ["Compress", "Compression"]
-
 Compress = Callable[[Sequence[Object]], None]
 
 _NEWEST = 1 << 20  # bytes that stay uncompressed; older ones have left the CPU caches and take longer to compress

@@ -15,8 +15,6 @@ from collections.abc import Callable, Sequence
 from ctypes import c_char_p, c_int, c_size_t, c_void_p
 from typing import Any
 
-__all__ = ["DirectZstd"]
-
 _LARGEST = 64 << 10  # bytes; larger objects take long enough to let other threads run
 _CAPACITY = c_size_t(_LARGEST)
 

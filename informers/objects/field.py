@@ -8,8 +8,6 @@ from typing import Any
 
 import msgspec
 
-__all__ = ["Field"]
-
 _MOST_SHARED = 10_000
 
 

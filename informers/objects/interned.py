@@ -6,8 +6,6 @@ different strings in user data is unlimited.
 
 from __future__ import annotations
 
-__all__ = ["StringInterner"]
-
 _MOST = 10_000
 
 

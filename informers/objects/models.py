@@ -31,7 +31,6 @@ else:
 
     ModelT = TypeVar("ModelT")
 
-__all__ = ["Kind", "ModelT", "from_object", "kind_of", "to_json"]
 
 Kind: TypeAlias = type[Any] | tuple[str, str]
 """A model class, or a pair (api_version, kind)."""

@@ -29,8 +29,6 @@ from informers.objects.source import FieldCache, ObjectSource, decode_fields
 from informers.objects.views import MappingView, plain, thaw, view
 from informers.redaction import brief_repr, redact_secret_message
 
-__all__ = ["Object", "OwnerReference", "compress", "memory_size", "share_key"]
-
 S = TypeVar("S")
 
 # What msgspec raises for invalid JSON, a value of the wrong type, invalid UTF-8, and JSON that is nested too deeply.

@@ -6,8 +6,6 @@ import math
 import re
 from decimal import MAX_EMAX, Context, Decimal
 
-__all__ = ["exact_quantity", "parse_quantity"]
-
 # The grammar of k8s.io/apimachinery/pkg/api/resource: a number has a unit or an exponent, never both.
 _QUANTITY = re.compile(r"([+-]?(?:\d+(?:\.\d*)?|\.\d+))(?:([KMGTPE]i|[numkMGTPE])|[eE]([+-]?)0*(\d{1,19}))?", re.ASCII)
 _UNITS = {unit: Decimal(1000) ** power for power, unit in enumerate([*"num", "", *"kMGTPE"], start=-3)}

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-__all__ = ["has_reached", "is_number", "is_older"]
-
 
 def is_older(version: str, than: str) -> bool:
     """Whether both versions are numbers and the first is lower. Other versions can only be compared for equality."""

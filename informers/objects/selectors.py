@@ -15,8 +15,6 @@ from typing import Any, Literal
 
 from informers.errors import SelectorError
 
-__all__ = ["FieldRequirement", "FieldSelector", "LabelRequirement", "LabelSelector"]
-
 LabelOperator = Literal["in", "notin", "exists", "!", ">", "<"]
 
 _LABEL_VALUE = re.compile(r"([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?\Z")

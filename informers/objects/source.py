@@ -11,8 +11,6 @@ import msgspec
 from informers.objects.codec import Codec
 from workqueue.fork import after_fork
 
-__all__ = ["FieldCache", "ObjectSource", "decode_fields"]
-
 decode_fields = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 
 _MAX_OBJECTS = 256  # the decoded metadata of a small object takes several times as much memory as its JSON

@@ -9,8 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-__all__ = ["apply_changes", "keep_unknown_fields", "match_items"]
-
 # The fields that usually identify a list item (`x-kubernetes-list-map-keys`).
 _NAMES = frozenset({"name", "type", "uid"})
 _LIST_KEYS = _NAMES | {"containerPort", "devicePath", "mountPath", "port"}

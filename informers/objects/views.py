@@ -10,8 +10,6 @@ from __future__ import annotations
 from collections.abc import ItemsView, Iterator, KeysView, Mapping, Sequence
 from typing import Any, TypeVar, overload
 
-__all__ = ["Json", "JsonView", "ListView", "MappingView", "plain", "thaw", "view"]
-
 Json = dict[str, Any]
 """A decoded JSON object."""
 JsonView = Mapping[str, Any]

@@ -31,7 +31,6 @@ from informers.transport.transport import RequestTrace, Transport
 if TYPE_CHECKING:
     from kubernetes.client import ApiClient
 
-__all__ = ["Client", "ClientOptions"]
 
 OnRequest = Callable[[RequestTrace], None]
 

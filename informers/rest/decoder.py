@@ -24,8 +24,6 @@ from informers.redaction import redact, redact_status
 from informers.rest import deep_json
 from informers.rest.fast_decoder import COMMON, ListMeta, PageOf, maker
 
-__all__ = ["Malformed", "ObjectDecoder"]
-
 _log = logging.getLogger(__name__)
 
 _Fields = dict[str, msgspec.Raw]

@@ -11,8 +11,6 @@ from collections.abc import Iterator
 
 import msgspec
 
-__all__ = ["elements", "fields"]
-
 # An unterminated string matches to the end of the data. Trying again at each quote inside it would be quadratic.
 _TOKEN = re.compile(rb'"[^"\\]*(?:\\.[^"\\]*)*(?:"|\\?\Z)|[][{},]', re.DOTALL)
 _FIELD = re.compile(rb'\s*("[^"\\]*(?:\\.[^"\\]*)*")\s*:(.*)', re.DOTALL)

@@ -20,8 +20,6 @@ from informers.rest.request import ResourceInfo, group_path
 from workqueue.clock import Deadline
 from workqueue.fork import after_fork
 
-__all__ = ["Discovery"]
-
 _log = logging.getLogger(__name__)
 _API_VERSION = re.compile(r"(?:[\w-][\w.-]*/)?[\w-][\w.-]*", re.ASCII)
 

@@ -20,8 +20,6 @@ from informers.objects.interned import StringInterner
 from informers.objects.object import Object, encode_compactly
 from informers.objects.source import ObjectSource
 
-__all__ = ["ABSENT", "COMMON", "Item", "ListMeta", "PageOf", "Shape", "maker"]
-
 ABSENT = msgspec.Raw()
 _MOST_FIELDS = 32  # more than any Kubernetes object has; limits what a malicious server can make us store
 _can_be_named = re.compile(r'[^"\\\x00-\x1f]*').fullmatch  # msgspec writes the names of fields as they are

@@ -24,8 +24,6 @@ from informers.transport.connection import Cancellation
 from informers.transport.transport import Call, Transport
 from workqueue.clock import Deadline
 
-__all__ = ["HttpBackend"]
-
 _log = logging.getLogger(__name__)
 
 

@@ -25,28 +25,6 @@ from informers.redaction import brief_repr
 from informers.rest.decoder import ObjectDecoder
 from informers.transport.connection import Cancellation
 
-__all__ = [
-    "Backend",
-    "Command",
-    "CommandResult",
-    "Request",
-    "ResourceInfo",
-    "apply_body_of",
-    "body_of",
-    "check_key",
-    "check_name",
-    "delete_options",
-    "query_of",
-    "key_of",
-    "metadata_of",
-    "scope",
-    "selection",
-    "selector_text",
-    "without_version",
-    "write_options",
-    "yaml_safe",
-]
-
 _METHODS = {
     "create": "POST",
     "update": "PUT",

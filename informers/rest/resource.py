@@ -47,8 +47,6 @@ from informers.rest.resource_list_watch import ResourceListWatch, describe_scope
 from informers.rest.wait_until import ObjectWait
 from workqueue.clock import Deadline
 
-__all__ = ["Resource"]
-
 FieldValidation = Literal["Strict", "Warn", "Ignore"]
 PatchType = Literal["merge", "json", "strategic"]
 Propagation = Literal["Background", "Foreground", "Orphan"]

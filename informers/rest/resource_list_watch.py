@@ -10,8 +10,6 @@ from informers.list_watch import ListWatch, ObjectList, Outage, Versions, WatchL
 from informers.objects.compression import Compress
 from informers.transport.connection import Cancellation
 
-__all__ = ["ResourceListWatch", "describe_scope"]
-
 _PACE = 64 << 10
 """Bytes per second. The size of a list is not known in advance, so a fixed timeout would cut off large ones. A
 connection slower than this is of no use to a cache, and a server that sends a byte now and then must not block it

@@ -15,8 +15,6 @@ from informers.objects.object import Object
 from workqueue.clock import Clock, Deadline, MonotonicClock
 from workqueue.rate_limiters import exponential_delay
 
-__all__ = ["ObjectWait", "retry_on_conflict"]
-
 T = TypeVar("T")
 
 _FIRST_PAUSE = 0.1

@@ -21,8 +21,6 @@ from informers.transport.connection import Exchange
 from informers.transport.gunzip import Gunzip, is_gzip
 from workqueue.fork import after_fork
 
-__all__ = ["HttpWatchStream", "Lines"]
-
 _log = logging.getLogger(__name__)
 _SMALLEST_READ, _LARGEST_READ = 64 << 10, 512 << 10
 _LONGEST_LINE = 32 << 20  # about ten times the largest object that a server accepts

@@ -29,8 +29,6 @@ from informers.testing.fake_watch import FakeWatch, bookmark
 from informers.testing.version_log import Revision, VersionLog, WriteType
 from workqueue.clock import Clock, MonotonicClock
 
-__all__ = ["FakeListWatch", "Fault"]
-
 Verb = Literal["list", "watch"]
 Items = Sequence[Revision]
 

@@ -14,8 +14,6 @@ from informers.objects.object import Object
 from informers.testing.version_log import Revision
 from workqueue.clock import Clock
 
-__all__ = ["FakeWatch", "bookmark"]
-
 _SLOW = 1.0
 
 

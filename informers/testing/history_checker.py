@@ -18,8 +18,6 @@ from informers.objects.object import Object
 from informers.objects.resource_version import is_number, is_older
 from workqueue.clock import MonotonicClock
 
-__all__ = ["HistoryChecker", "assert_cache_matches"]
-
 _POLL_INTERVAL = 0.05
 
 

@@ -8,8 +8,6 @@ from __future__ import annotations
 
 from typing import Any
 
-__all__ = ["Dechunker"]
-
 
 class Dechunker:
     """Decodes one body. `feed` returns the payload; raises ValueError for invalid data.

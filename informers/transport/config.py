@@ -24,20 +24,6 @@ from informers.transport.proxy import Proxy, environment_proxy
 from informers.transport.tls import Certificates
 from informers.transport.urls import split_url
 
-__all__ = [
-    "SOCKET_OPTIONS",
-    "Endpoint",
-    "InClusterSource",
-    "Server",
-    "Source",
-    "UrlSource",
-    "bearer",
-    "header",
-    "make_endpoint",
-    "open_pool",
-    "read_file",
-]
-
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 _RELOAD_SECONDS = 60.0
 """How long a configuration is used before it is read again, because certificates and tokens are rotated in place."""

@@ -26,12 +26,6 @@ from informers.transport.chunked import Dechunker
 from informers.transport.urgency import is_urgent
 from workqueue.fork import after_fork, disown_socket
 
-__all__ = [
-    "Cancellation",
-    "Exchange",
-    "Pool",
-]
-
 _NO_RETRIES = urllib3.Retry(False, redirect=False)
 _READ_BUFFER = 1 << 16
 _PIECE = 1 << 18

@@ -17,8 +17,6 @@ from informers.transport.config import Endpoint, Source
 from informers.transport.urgency import is_urgent
 from workqueue.fork import after_fork
 
-__all__ = ["Credentials"]
-
 _log = logging.getLogger(__name__)
 _PAUSE = 5.0
 """Seconds before the configuration is loaded again after loading failed or did not solve the problem."""

@@ -26,8 +26,6 @@ from informers.errors import (
 from informers.key import ObjectKey
 from informers.transport.connection import Exchange
 
-__all__ = ["translate", "unexpected_response"]
-
 _CUT = (ssl.SSLEOFError, ssl.SSLZeroReturnError)
 """Raised by TLS when the peer closes the connection, even during the handshake; no sign of a certificate problem."""
 

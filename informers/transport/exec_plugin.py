@@ -21,8 +21,6 @@ from informers.errors import ApiError, ConfigError, InformersError, TlsError, YA
 from informers.objects.timestamps import unix_time
 from informers.transport.kubeconfig_schema import Cluster, ExecConfig, Section, decode
 
-__all__ = ["ExecCredential", "ExecPlugin", "cluster_info"]
-
 LONGEST_RUN = 60.0
 """Seconds that a plugin may take; it may have to wait for the user to log in."""
 

@@ -11,8 +11,6 @@ import zlib
 from collections import deque
 from collections.abc import Iterable, Mapping
 
-__all__ = ["Gunzip", "gunzip", "is_gzip"]
-
 _GZIP_FORMAT = 16 + zlib.MAX_WBITS
 _PIECE = 64 << 10  # bytes per call of zlib, which copies the input that it has not consumed
 # A body may exceed one of these limits, but not both. Lists of pods shrink about 20 times; gzip can reach 1,000.

@@ -6,8 +6,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from urllib.parse import quote
 
-__all__ = ["Impersonation"]
-
 
 @dataclass(frozen=True, slots=True)
 class Impersonation:

@@ -29,8 +29,6 @@ from informers.transport.proxy import Proxy, environment_proxy
 from informers.transport.tls import Certificates
 from informers.transport.urls import Login, split_url
 
-__all__ = ["KubeconfigSource"]
-
 _log = logging.getLogger(__name__)
 _BASE64_START = base64.b64encode(b"apiVersion: ").decode()
 _ADVICE = "; set KUBECONFIG, pass the path of a kubeconfig, or run `pysedna localcluster` to get a cluster for tests"

@@ -13,8 +13,6 @@ import msgspec
 
 from informers.errors import ConfigError
 
-__all__ = ["AuthProvider", "Cluster", "Config", "Context", "ExecConfig", "Section", "User", "decode"]
-
 _EXEC_V1 = "client.authentication.k8s.io/v1"
 _EXEC_V1BETA1 = "client.authentication.k8s.io/v1beta1"
 _FIELD_NAME = re.compile(r"[A-Za-z_-]{1,32}")

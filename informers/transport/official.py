@@ -22,8 +22,6 @@ from workqueue.fork import after_fork
 if TYPE_CHECKING:
     from kubernetes.client import ApiClient
 
-__all__ = ["ApiClientSource"]
-
 
 class ApiClientSource:
     """The configuration of an official `ApiClient`, with a separate connection pool.

@@ -20,8 +20,6 @@ from informers.transport.proxy import environment_proxy
 from informers.transport.tls import Certificates
 from informers.transport.urls import Login, split_url
 
-__all__ = ["OidcConfig", "refresh_tokens"]
-
 _TIMEOUT = 15.0
 _EXPIRY_MARGIN = 10.0
 _LONGEST_RESPONSE = 1 << 20

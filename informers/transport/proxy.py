@@ -17,8 +17,6 @@ from urllib.parse import urlsplit
 from informers.errors import ConfigError
 from informers.transport.urls import Login, split_url
 
-__all__ = ["Proxy", "environment_proxy"]
-
 _SURROGATE = re.compile(r"[\ud800-\udfff]")
 _HOST_AND_PORT = re.compile(r"(\[.*\]|[^:]*):(\d*)")
 

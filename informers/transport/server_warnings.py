@@ -7,8 +7,6 @@ import re
 from collections.abc import Callable, Iterator
 from functools import lru_cache
 
-__all__ = ["parse_warnings", "warning_logger"]
-
 _log = logging.getLogger(__name__)
 _REMEMBERED = 1024
 _MAX_LENGTH = 4096  # characters; an API server allows as many for all warnings of a response

@@ -21,8 +21,6 @@ from urllib3.util.ssl_ import create_urllib3_context
 
 from informers.errors import ConfigError
 
-__all__ = ["Certificates"]
-
 _SHARED_MEMORY = "/dev/shm"
 _PEM_CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----")
 _GO_CIPHERS = "@SECLEVEL=1:ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES"

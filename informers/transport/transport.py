@@ -54,13 +54,6 @@ from workqueue.clock import Clock, MonotonicClock
 from workqueue.fork import after_fork
 from workqueue.rate_limiters import BucketRateLimiter
 
-__all__ = [
-    "Call",
-    "HttpStream",
-    "RequestTrace",
-    "Transport",
-]
-
 _log = logging.getLogger(__name__)
 _MAX_ATTEMPTS = 10
 _MIN_RETRY_WAIT = 0.1

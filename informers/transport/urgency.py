@@ -10,8 +10,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-__all__ = ["is_urgent", "urgent"]
-
 _urgent = ContextVar("urgent", default=False)
 
 

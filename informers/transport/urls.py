@@ -15,8 +15,6 @@ from urllib3.util import parse_url
 
 from informers.errors import ConfigError
 
-__all__ = ["Login", "split_url"]
-
 
 @dataclass(frozen=True, slots=True, repr=False)
 class Login:

@@ -11,8 +11,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Protocol, TypeVar
 
-__all__ = ["Call", "QueueCapabilities", "QueueAdapter", "check_adapter"]
-
 T_co = TypeVar("T_co", covariant=True)
 
 

@@ -21,8 +21,6 @@ from workqueue.queue import WorkQueue
 from workqueue.rate_limiters import ItemExponentialFailureRateLimiter
 from workqueue.testing import FakeClock
 
-__all__ = ["AsyncWorkQueueAdapter", "CommonAdapter", "TaskCall", "WorkQueueAdapter"]
-
 NAME = "machine"
 METRICS = (
     "workqueue_depth",

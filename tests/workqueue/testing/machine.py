@@ -23,8 +23,6 @@ from tests.workqueue.testing.model import QueueModel, exponential
 from tests.workqueue.testing.waiting import wait_until_finished
 from workqueue.core import AGEING_INTERVAL
 
-__all__ = ["RuleBroken", "queue_machine"]
-
 ITEMS = range(5)
 WAITING_GETS = 3
 

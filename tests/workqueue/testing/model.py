@@ -11,8 +11,6 @@ from dataclasses import dataclass
 
 from workqueue.core import AGEING_INTERVAL
 
-__all__ = ["QueueModel", "Queued", "Run", "exponential"]
-
 Moment = tuple[float, int]
 """A time and the number of the call, which decides the order of equal times."""
 

@@ -10,8 +10,6 @@ from typing import Any, Generic, TypeVar
 from tests.workqueue.testing.adapter import Call
 from workqueue.testing import FakeClock
 
-__all__ = ["ThreadCall", "WatchedClock", "wait_until_finished"]
-
 T = TypeVar("T")
 
 LOOK = 0.001
