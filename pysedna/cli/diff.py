@@ -35,7 +35,7 @@ _COLORS = {
     "held": "cyan",
 }
 _COUNTS = {  # for one object, and for several
-    "change": ("changes", "change"),
+    "change": ("would change", "change"),
     "restart_pods": ("restarts pods", "restart pods"),
     "run_jobs": ("runs a Job", "run Jobs"),
     "delete_data": ("deletes data", "delete data"),

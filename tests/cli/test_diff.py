@@ -163,7 +163,7 @@ def test_the_flag_allows_lifespans_and_subprocesses_but_writes_stay_dry_runs(ope
         "    data",
         "      + open: 'True'",
         "",
-        "2 objects: 1 changes",
+        "2 objects: 1 would change",
     ]
     assert (result.returncode, operator.version()) == (1, version)
     assert (operator.folder / "touched").exists()
