@@ -1,9 +1,11 @@
-"""docs/howto/upgrade.md shows what `pysedna diff` prints for a new version of examples/shop.py."""
+"""The README and docs/howto/upgrade.md show what `pysedna diff` really prints for a new version of an example."""
 
 import re
 import runpy
 import subprocess
 import sys
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -14,33 +16,49 @@ from pysedna.testing.control_plane.install import install_crds
 from tests.support.managers import RunningManager
 from tests.support.waiting import eventually
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[2]
 STAGES = "database, migration, web_servers"
 
 
-@pytest.mark.slow
-def test_the_output_before_and_after_the_upgrade_is_real(tmp_path: Path) -> None:
-    before, after = re.findall(
-        r"\$ pysedna diff shop.py\n(.*?)```", (ROOT / "docs/howto/upgrade.md").read_text(), re.DOTALL
-    )
-    old, file = (ROOT / "examples/shop.py").read_text(), tmp_path / "shop.py"
+def outputs_on(page: str) -> list[str]:
+    return re.findall(r"\$ pysedna diff \S+\n(.*?)```", (ROOT / page).read_text(), re.DOTALL)
+
+
+@contextmanager
+def running(file: Path, kind: str, names: list[str], spec: dict[str, str]) -> Iterator[Callable[[str], str]]:
+    """Run the operator in `file` with these objects. Yield a function that previews another source code."""
 
     def diff(source: str) -> str:
         file.write_text(source)
         command = [sys.executable, "-B", "-m", "pysedna", "diff", str(file), "--kubeconfig", cluster.kubeconfig]
         return subprocess.run(command, capture_output=True, text=True, check=False).stdout
 
-    file.write_text(old.replace(STAGES, STAGES.replace(",", " +")))  # no pod runs here, so no stage would end
-    shop = runpy.run_path(str(file))
+    module = runpy.run_path(str(file))
     with LocalCluster(nodes=()) as cluster:
-        install_crds(cluster.client, [shop["CRD"]], timeout=60)
-        for name in ("books", "games", "toys"):
-            metadata = {"name": name, "namespace": "default"}
-            cluster.client.resource(shop["Shop"]).create({"metadata": metadata, "spec": {"image": "shop:1"}})
-        manager = Manager(cluster.client, name="shop", http=None)
-        shop["setup"](manager)
+        install_crds(cluster.client, [module["CRD"]], timeout=60)
+        objects = cluster.client.resource("example.com/v1", kind)
+        for name in names:
+            objects.create({"metadata": {"name": name, "namespace": "default"}, "spec": spec})
+        manager = Manager(cluster.client, name=file.stem, http=None)
+        module["setup"](manager)
         with RunningManager(manager):
-            shops = cluster.client.resource("example.com/v1", "Shop")
-            eventually(lambda: all("status" in each for each in shops.iterate()))
-            assert diff(old.replace("postgres:18", "postgres:18.1").replace("replicas=2", "replicas=3")) == before
-            assert diff(old) == after
+            eventually(lambda: all("status" in each for each in objects.iterate()))
+            yield diff
+
+
+def test_the_output_in_the_readme_is_real(tmp_path: Path) -> None:
+    old, file = (ROOT / "examples/pages.py").read_text(), tmp_path / "pages.py"
+    file.write_text(old)
+    with running(file, "Page", ["welcome"], {"title": "Hello"}) as diff:
+        assert [diff(old.replace('f"# ', 'f"## '))] == outputs_on("README.md")
+
+
+def test_the_output_before_and_after_the_upgrade_is_real(tmp_path: Path) -> None:
+    before, after = outputs_on("docs/howto/upgrade.md")
+    old, file = (ROOT / "examples/shop.py").read_text(), tmp_path / "shop.py"
+    file.write_text(old.replace(STAGES, STAGES.replace(",", " +")))  # no pod runs here, so no stage would end
+    with running(file, "Shop", ["books", "games", "toys"], {"image": "shop:1"}) as diff:
+        assert diff(old.replace("postgres:18", "postgres:18.1").replace("replicas=2", "replicas=3")) == before
+        assert diff(old) == after
