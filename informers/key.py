@@ -6,7 +6,10 @@ Queues, indexes, tombstones, errors and log messages refer to objects by key. Th
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from informers.arguments import expect
 
 
 class ObjectKey(NamedTuple):
@@ -43,8 +46,19 @@ class ObjectKey(NamedTuple):
         return cls(namespace, name)
 
 
-def as_key(key: ObjectKey | str) -> ObjectKey:
-    """Convert a key in either form to an `ObjectKey`. Raises ValueError as `ObjectKey.parse` does."""
-    if isinstance(key, str):
-        return ObjectKey.parse(key)
-    return ObjectKey(*key) if type(key) is tuple else key  # a plain tuple equals a key, but lacks its attributes
+def as_key(key: object) -> ObjectKey:
+    """Return the key that a key in any form, or an object or model, stands for. Raises TypeError and ValueError."""
+    match key:
+        case ObjectKey():
+            return key
+        case str():
+            return ObjectKey.parse(key)
+        case str(namespace), str(name):
+            return ObjectKey(namespace, name)
+    metadata = _field(key, "metadata")
+    expect(_field(metadata, "name"), "key", 'an ObjectKey, "namespace/name", or an object with a metadata.name', key)
+    return ObjectKey(_field(metadata, "namespace") or "", _field(metadata, "name"))
+
+
+def _field(obj: object, name: str) -> Any:
+    return obj.get(name) if isinstance(obj, Mapping) else getattr(obj, name, None)

@@ -103,10 +103,12 @@ class LeaderElector:
         rng: random.Random | None = None,
         metrics: MetricsProvider | None = None,
     ) -> None:
+        if not isinstance(config, Config):
+            raise ElectionConfigError(f"config must be a leaderelection.Config, not {config!r}")
         config.validate()
         if not isinstance(identity, str) or not identity:
             raise ElectionConfigError(f"identity must be a non-empty str, not {identity!r}")
-        if worker_timeout is not None and not worker_timeout >= 0:
+        if worker_timeout is not None and not (isinstance(worker_timeout, int | float) and worker_timeout >= 0):
             raise ElectionConfigError(f"worker_timeout must be at least 0 or None, not {worker_timeout!r}")
         self.identity = identity
         self.config = config

@@ -28,7 +28,7 @@ from informers.errors import (
     TransportError,
     UnauthorizedError,
 )
-from informers.key import ObjectKey
+from informers.key import ObjectKey, as_key
 from informers.objects.timestamps import format_micro_time, parse_micro_time
 from informers.transport.urgency import urgent
 from leaderelection.core import Record, Version
@@ -126,7 +126,7 @@ class LeaseLock(WatchableLock):
     """
 
     def __init__(self, client: Client, key: ObjectKey | str) -> None:
-        self.key = ObjectKey.parse(key) if isinstance(key, str) else key
+        self.key = as_key(key)
         if not self.key.namespace or not self.key.name:
             raise ValueError(f"key must have a namespace and a name, such as default/my-lease, not {str(self.key)!r}")
         self._leases = client.resource("coordination.k8s.io/v1", "Lease")

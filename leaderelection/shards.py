@@ -48,7 +48,7 @@ def bucket_of(key: str) -> int:
 
     :param key: such as "namespace/name"
     """
-    return zlib.crc32(key.encode()) % BUCKETS
+    return zlib.crc32(str(key).encode()) % BUCKETS
 
 
 class Member(msgspec.Struct, frozen=True, rename="camel"):

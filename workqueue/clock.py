@@ -43,11 +43,21 @@ class Clock(Protocol):
         """
 
 
-def validate_timeout(timeout: float) -> float:
-    """Return `timeout`. Raises ValueError for NaN, which would never expire and make a waiting loop spin."""
-    if math.isnan(timeout):
-        raise ValueError("timeout must not be NaN")
-    return timeout
+def validate_seconds(seconds: float, argument: str = "timeout") -> float:
+    """Return `seconds`. Raises TypeError for a timedelta or "30s", and ValueError for NaN, which would never expire."""
+    try:
+        if math.isnan(seconds):
+            raise ValueError(f"{argument} must be a number, not NaN")
+    except TypeError:
+        raise TypeError(f"{argument}: expected a number of seconds, got {seconds!r}") from None
+    return seconds
+
+
+def validate_delay(seconds: float, argument: str) -> float:
+    """Like `validate_seconds`, but also raises ValueError if `seconds` is negative or infinite."""
+    if not 0 <= validate_seconds(seconds, argument) < math.inf:
+        raise ValueError(f"{argument} must be at least 0 and finite, not {seconds!r}")
+    return seconds
 
 
 class MonotonicClock(Clock):
@@ -59,7 +69,7 @@ class MonotonicClock(Clock):
     def wait(self, condition: threading.Condition, timeout: float | None) -> bool:
         if timeout is None:
             return condition.wait()
-        return condition.wait(min(max(validate_timeout(timeout), 0.0), threading.TIMEOUT_MAX))
+        return condition.wait(min(max(validate_seconds(timeout), 0.0), threading.TIMEOUT_MAX))
 
     async def wait_async(self, event: asyncio.Event, timeout: float | None) -> bool:
         import asyncio  # here, because most users never need asyncio, which is slow to import
@@ -67,7 +77,7 @@ class MonotonicClock(Clock):
         if timeout is None:
             return await event.wait()
         try:
-            async with asyncio.timeout(validate_timeout(timeout)):
+            async with asyncio.timeout(validate_seconds(timeout)):
                 return await event.wait()
         except TimeoutError:
             return event.is_set()
@@ -81,7 +91,7 @@ class Deadline:
 
     def __init__(self, timeout: float | None, clock: Clock | None = None) -> None:
         self._now = time.monotonic if clock is None else clock.now
-        self._at = None if timeout is None else self._now() + validate_timeout(timeout)
+        self._at = None if timeout is None else self._now() + validate_seconds(timeout)
 
     def left(self) -> float | None:
         """Return the seconds until the deadline, at least 0, or None if there is no limit."""

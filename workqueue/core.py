@@ -22,6 +22,7 @@ from dataclasses import dataclass
 from operator import index
 from typing import Generic, TypeVar
 
+from workqueue.clock import validate_seconds
 from workqueue.errors import NotProcessing, UnhashableItem, UnknownItem
 
 __all__ = ["AGEING_INTERVAL", "Entry", "QueueState", "Statistics", "require_hashable"]
@@ -107,10 +108,10 @@ class QueueState(Generic[T]):
     """
 
     def __init__(self, *, max_priority_age: float | None = 30.0, name: str = "") -> None:
-        if max_priority_age is not None and not max_priority_age >= 0:
-            raise ValueError(f"max_priority_age must be None or at least 0, not {max_priority_age!r}")
         self._name = name
         self._max_age = math.inf if max_priority_age is None else max_priority_age
+        if validate_seconds(self._max_age, "max_priority_age") < 0:
+            raise ValueError(f"max_priority_age must be None or at least 0, not {max_priority_age!r}")
         self._ready: OrderedDict[T, Entry[T]] = OrderedDict()  # in the order in which they became ready
         self._processing: dict[T, Entry[T]] = {}
         self._pending: dict[T, Entry[T]] = {}  # the next runs of items in process
@@ -171,9 +172,7 @@ class QueueState(Generic[T]):
 
     def add_after(self, item: T, delay: float, priority: int | None, now: float) -> bool:
         """Make `item` ready after `delay` seconds. Returns True if it is ready now or due before all others."""
-        if math.isnan(delay):
-            raise ValueError("delay must not be NaN")
-        due = now + delay
+        due = now + validate_seconds(delay, "delay")
         if priority is not None:
             priority = index(priority)
         require_hashable(item, self._name)

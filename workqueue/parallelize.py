@@ -29,8 +29,8 @@ def parallelize(
     :raises ValueError: `workers` or `chunk_size` is below 1, or `pieces` is negative
     """
     for name, value, least in (("workers", workers, 1), ("pieces", pieces, 0), ("chunk_size", chunk_size, 1)):
-        if value < least:
-            raise ValueError(f"{name} must be at least {least}, not {value!r}")
+        if not isinstance(value, int) or value < least:
+            raise ValueError(f"{name} must be at least {least} and an integer, not {value!r}")
     chunks = iter(range(0, pieces, chunk_size))
     failures: dict[int, BaseException] = {}
     lock = threading.Lock()

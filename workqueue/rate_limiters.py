@@ -16,7 +16,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Hashable
 from typing import Generic, Protocol, TypeVar, runtime_checkable
 
-from workqueue.clock import Clock, MonotonicClock
+from workqueue.clock import Clock, MonotonicClock, validate_delay
 from workqueue.fork import after_fork
 
 T = TypeVar("T", bound=Hashable)
@@ -152,8 +152,8 @@ class ItemExponentialFailureRateLimiter(_PerItemRateLimiter[T]):
     """
 
     def __init__(self, base_delay: float, max_delay: float, *, clock: Clock | None = None) -> None:
-        _check_delay("base_delay", base_delay)
-        _check_delay("max_delay", max_delay)
+        validate_delay(base_delay, "base_delay")
+        validate_delay(max_delay, "max_delay")
         self._base = float(base_delay)
         self._max = float(max_delay)
         super().__init__(2 * self._max, clock)
@@ -176,8 +176,8 @@ class ItemFastSlowRateLimiter(_PerItemRateLimiter[T]):
     def __init__(
         self, fast_delay: float, slow_delay: float, max_fast_attempts: int, *, clock: Clock | None = None
     ) -> None:
-        _check_delay("fast_delay", fast_delay)
-        _check_delay("slow_delay", slow_delay)
+        validate_delay(fast_delay, "fast_delay")
+        validate_delay(slow_delay, "slow_delay")
         self._fast = float(fast_delay)
         self._slow = float(slow_delay)
         self._max_fast_attempts = max_fast_attempts
@@ -202,7 +202,7 @@ class BucketRateLimiter(RateLimiter[Hashable]):
     """
 
     def __init__(self, qps: float, burst: int, *, clock: Clock | None = None) -> None:
-        if not 0 < qps < math.inf:
+        if not (isinstance(qps, int | float) and 0 < qps < math.inf):
             raise ValueError(f"qps must be above 0 and finite, not {qps!r}")
         if not burst >= 1:
             raise ValueError(f"burst must be at least 1, not {burst!r}")
@@ -260,8 +260,8 @@ class MaxOfRateLimiter(RateLimiter[T], UsageAware):
     """
 
     def __init__(self, *limiters: RateLimiter[T]) -> None:
-        if not limiters:
-            raise ValueError("MaxOfRateLimiter needs at least one rate limiter")
+        if not limiters or not all(hasattr(limiter, "when") for limiter in limiters):
+            raise ValueError(f"MaxOfRateLimiter needs at least one rate limiter, and one per argument; got {limiters}")
         self._limiters = limiters
 
     def when(self, item: T, /) -> float:
@@ -302,7 +302,7 @@ class WithMaxWaitRateLimiter(RateLimiter[T], UsageAware):
     """
 
     def __init__(self, limiter: RateLimiter[T], max_delay: float) -> None:
-        _check_delay("max_delay", max_delay)
+        validate_delay(max_delay, "max_delay")
         self._limiter = limiter
         self._max = float(max_delay)
 
@@ -336,8 +336,3 @@ def default_item_based_rate_limiter(*, clock: Clock | None = None) -> RateLimite
     :param clock: the clock of the queue that uses the limiter; by default a `MonotonicClock`
     """
     return ItemExponentialFailureRateLimiter(0.001, 1000.0, clock=clock)
-
-
-def _check_delay(name: str, value: float) -> None:
-    if not 0 <= value < math.inf:
-        raise ValueError(f"{name} must be at least 0 and finite, not {value!r}")

@@ -15,7 +15,7 @@ from collections.abc import Hashable
 from operator import index
 from typing import Generic, TypeVar
 
-from workqueue.clock import Clock, MonotonicClock, validate_timeout
+from workqueue.clock import Clock, MonotonicClock, validate_seconds
 from workqueue.core import Entry, QueueState, Statistics, require_hashable
 from workqueue.metrics import MetricsProvider, QueueMetrics
 from workqueue.rate_limiters import ItemExponentialFailureRateLimiter, RateLimiter, UsageAware
@@ -245,7 +245,7 @@ class QueueShell(ABC, Generic[T]):
 
 def deadline(now: float, timeout: float | None) -> float:
     """Return when a wait that starts at `now` times out. Raises ValueError if `timeout` is NaN."""
-    return math.inf if timeout is None else now + validate_timeout(timeout)
+    return math.inf if timeout is None else now + validate_seconds(timeout)
 
 
 def validate_limit(limit: int) -> int:

@@ -8,7 +8,7 @@ import threading
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from workqueue.clock import Clock, validate_timeout
+from workqueue.clock import Clock, validate_delay, validate_seconds
 
 if TYPE_CHECKING:
     import asyncio
@@ -68,8 +68,7 @@ class FakeClock(Clock):
         :param seconds: how far to move the clock forward
         :raises ValueError: `seconds` is negative or not finite
         """
-        if not 0 <= seconds < math.inf:
-            raise ValueError(f"seconds must be at least 0 and finite, not {seconds!r}")
+        validate_delay(seconds, "seconds")
         with self._changed:
             self._now += seconds
             due = [sleeper for sleeper in self._sleepers if sleeper.is_due(self._now)]
@@ -148,7 +147,7 @@ class FakeClock(Clock):
         """Register a sleeper, or return None if the timeout has already passed."""
         with self._changed:
             read_at = self._last_read.__dict__.pop("value", self._now)  # used for one wait only
-            sleeper = _Sleeper(read_at, validate_timeout(timeout), wake)
+            sleeper = _Sleeper(read_at, validate_seconds(timeout), wake)
             if sleeper.is_due(self._now):
                 return None
             self._sleepers.append(sleeper)

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from workqueue.clock import validate_seconds
 from workqueue.rate_limiters import exponential_delay
 
 
@@ -27,7 +28,7 @@ class BackoffConfig:
     reset_after: float = 120.0
 
     def __post_init__(self) -> None:
-        if not 0 < self.base <= self.cap:
+        if not 0 < validate_seconds(self.base, "base") <= validate_seconds(self.cap, "cap"):
             raise ValueError(f"backoff needs 0 < base <= cap, not base={self.base} cap={self.cap}")
 
 

@@ -19,7 +19,7 @@ from informers.cache.wait_for_sync import wait_for_sync
 from informers.errors import InformerStopped
 from informers.list_watch import ListWatch
 from informers.objects.models import Kind, ModelT, as_kind
-from informers.objects.selectors import FieldSelector, LabelSelector
+from informers.objects.selectors import Fields, FieldSelector, Labels, LabelSelector
 from workqueue.clock import Clock, Deadline
 from workqueue.fork import after_fork
 
@@ -31,8 +31,6 @@ class _Default(Enum):
 _FACTORY: Final = _Default.FACTORY
 
 Namespaces = str | Sequence[str] | None
-Labels = LabelSelector | str | None
-Fields = FieldSelector | str | None
 
 
 class ListWatches(Protocol):
@@ -152,12 +150,14 @@ class SharedInformerFactory:
         :raises InformerStopped: the factory was stopped
         """
         api_version, kind = as_kind(api_version, kind)
+        labels = self._label_selector if isinstance(label_selector, _Default) else label_selector
+        fields = self._field_selector if isinstance(field_selector, _Default) else field_selector
         key = _Key(
             api_version,
             kind,
             _namespaces(self._namespace if isinstance(namespace, _Default) else namespace),
-            _labels(self._label_selector if isinstance(label_selector, _Default) else label_selector),
-            _fields(self._field_selector if isinstance(field_selector, _Default) else field_selector),
+            str(LabelSelector.of(labels, "label_selector")),  # so that equivalent selectors share an informer
+            str(FieldSelector.of(fields)),
             metadata_only,
             managed_fields,
             variant,
@@ -294,15 +294,6 @@ def _namespaces(namespace: Namespaces) -> tuple[str, ...] | None:
     if "" in names:
         raise ValueError('namespace: "" (all namespaces) cannot be combined with others')
     return names
-
-
-def _labels(selector: Labels) -> str:
-    # Parsed, so that equivalent selectors share an informer and invalid ones fail here.
-    return str(LabelSelector.parse(selector) if isinstance(selector, str) else selector or "")
-
-
-def _fields(selector: Fields) -> str:
-    return str(FieldSelector.parse(selector) if isinstance(selector, str) else selector or "")
 
 
 def _name(key: _Key) -> str:

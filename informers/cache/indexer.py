@@ -14,6 +14,7 @@ from typing import Protocol, cast
 
 import msgspec
 
+from informers.arguments import as_list
 from informers.errors import InformerInherited, MalformedObjectError, UnknownIndex
 from informers.key import ObjectKey, as_key
 from informers.objects.field import Field
@@ -365,7 +366,7 @@ def field_index(path: str | Sequence[str]) -> IndexFunction:
         ``("metadata", "labels", "app.kubernetes.io/name")``
     :raises ValueError: the path or one of its names is empty
     """
-    names = tuple(path.split(".")) if isinstance(path, str) else tuple(path)
+    names = tuple(path.split(".")) if isinstance(path, str) else tuple(as_list(path, "path"))
     if not names or not all(names):
         raise ValueError(f"invalid field path: {path!r}")
     return FieldIndex(names)

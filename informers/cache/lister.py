@@ -7,11 +7,12 @@ import copy
 from collections.abc import Callable
 from typing import Any, Generic, TypeVar
 
+from informers.arguments import check_namespace
 from informers.cache.indexer import NAMESPACE_INDEX, Indexer, Keys, Objects, Strings
 from informers.key import ObjectKey, as_key
 from informers.objects.models import ModelT, from_object
 from informers.objects.object import Object
-from informers.objects.selectors import LabelSelector
+from informers.objects.selectors import Labels, LabelSelector
 
 T = TypeVar("T")
 
@@ -71,20 +72,18 @@ class Lister(Generic[ModelT]):
             observer([] if obj is None else [obj])
         return None if obj is None else from_object(obj, self._model)
 
-    def list(
-        self, *, selector: LabelSelector | str | None = None, namespace: str | None = None
-    ) -> builtins.list[ModelT]:
+    def list(self, *, selector: Labels = None, namespace: str | None = None) -> builtins.list[ModelT]:
         """Return the cached objects.
 
-        :param selector: only those whose labels match, such as ``"app=web"``
+        :param selector: only those whose labels match, such as ``"app=web"``; see `LabelSelector.of`
         :param namespace: only those of this namespace; None for all
         :raises SelectorError: the selector is invalid
         """
+        check_namespace(namespace)
         self._before_read(namespace)
         objects = self._indexer.list() if namespace is None else self._indexer.by_index(NAMESPACE_INDEX, namespace)
-        if isinstance(selector, str):
-            selector = LabelSelector.parse(selector)
-        return self._decode(objects if selector is None else [obj for obj in objects if selector.matches(obj.labels)])
+        wanted = LabelSelector.of(selector)
+        return self._decode(objects if wanted.empty else [obj for obj in objects if wanted.matches(obj.labels)])
 
     def keys(self) -> Keys:
         """Return the keys of all cached objects."""

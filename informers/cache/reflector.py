@@ -33,7 +33,7 @@ from informers.list_watch import ListWatch, Versions, WatchEvent, WatchListSuppo
 from informers.objects.object import Object
 from informers.objects.resource_version import has_reached, is_number, is_older
 from informers.redaction import redact_record
-from workqueue.clock import Clock, Deadline, MonotonicClock
+from workqueue.clock import Clock, Deadline, MonotonicClock, validate_delay
 
 _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
@@ -74,8 +74,7 @@ class Reflector:
         on_change: Callable[[], None] | None = None,
         on_arrival: Callable[[Sequence[Object]], None] | None = None,
     ) -> None:
-        if resync < 0:
-            raise ValueError(f"resync must not be negative: {resync}")
+        validate_delay(resync, "resync")
         config = reflector_config or ReflectorConfig()
         self._random = random or random_module.Random().random
         self._shared_source, self._source = source, source.for_one_reader()

@@ -16,6 +16,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextvars import ContextVar
 from functools import partial
 
+from informers.arguments import expect
 from informers.cache.delta_fifo import DeltaFIFO, Deltas, Transform
 from informers.cache.event import Event, EventType, Reason
 from informers.cache.failure import FailureKind
@@ -55,7 +56,7 @@ from informers.objects.compression import Compression
 from informers.objects.object import Object
 from informers.objects.resource_version import has_reached
 from informers.redaction import redact_record
-from workqueue.clock import Clock, Deadline, MonotonicClock
+from workqueue.clock import Clock, Deadline, MonotonicClock, validate_delay
 from workqueue.fork import after_fork
 
 _log = logging.getLogger(__name__)
@@ -441,6 +442,7 @@ class SharedInformer:
         :raises InformerStopped: the informer was stopped
         :raises ValueError: the object is outside the informer's namespaces
         """
+        expect(isinstance(obj, Object), "obj", "an informers.Object, as a write returns it", obj)
         key, uid, version = obj.key, obj.uid, obj.resource_version
         sink = self._sink_of(key)
 
@@ -701,9 +703,7 @@ class SharedInformer:
 
 
 def _check_resync(resync: float) -> float:
-    if resync < 0:
-        raise ValueError(f"resync must not be negative: {resync}")
-    return max(resync, _MIN_RESYNC) if resync else 0.0
+    return max(resync, _MIN_RESYNC) if validate_delay(resync, "resync") else 0.0
 
 
 def _with_compression(transform: Transform) -> Transform:

@@ -9,18 +9,23 @@ immutable. Reference: Kubernetes documentation, "Labels and Selectors" and "Fiel
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import Any, Literal
+from typing import Any, Literal, TypeAlias
 
+import msgspec
+
+from informers.arguments import expect
 from informers.errors import SelectorError
+from informers.objects.models import to_json
+from informers.redaction import brief_repr
 
 LabelOperator = Literal["in", "notin", "exists", "!", ">", "<"]
 
 _LABEL_VALUE = re.compile(r"([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?\Z")
 _LABEL_NAME = re.compile(r"[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?\Z")
 _LABEL_PREFIX = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*\Z")
-_TOKEN = re.compile(r"\s*(==|!=|[=!<>(),]|[^\s=!<>(),]+)")
+_TOKEN = re.compile(r"==|!=|[=!<>(),]|[^\s=!<>(),]+")
 _SYMBOLS = frozenset({"==", "!=", "=", "!", "<", ">", "(", ")", ","})
 _EXPRESSION_OPERATORS: Mapping[str, LabelOperator] = {
     "In": "in",
@@ -103,6 +108,13 @@ def _requirement(key: str, operator: LabelOperator, values: Iterable[str] = ()) 
     return LabelRequirement(key, operator, kept)
 
 
+class _Structured(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
+    """The shape of a selector in a spec. A misspelled key would otherwise select everything."""
+
+    match_labels: dict[str, str] | None = None
+    match_expressions: list[dict[str, str | list[str] | None]] | None = None
+
+
 @dataclass(frozen=True, slots=True)
 class LabelSelector:
     """A set of conditions on labels, all of which must hold. Without conditions it matches everything.
@@ -113,6 +125,30 @@ class LabelSelector:
 
     requirements: tuple[LabelRequirement, ...] = ()
     impossible: bool = False
+
+    @classmethod
+    def of(cls, selector: Labels, argument: str = "selector") -> LabelSelector:
+        """Convert a selector in any form. Every function that takes a label selector uses this.
+
+        :param selector: text such as ``"app=web"``; a mapping or model with matchLabels and matchExpressions, as in a
+            Deployment; or labels such as ``{"app": "web"}``, as in a Service. None or an empty one matches everything
+        :param argument: its name, for the error
+        :raises TypeError: it has none of these forms
+        :raises SelectorError: a key, value or operator is invalid
+        """
+        if isinstance(selector, LabelSelector):
+            return selector
+        if selector is None or isinstance(selector, str):
+            return cls.parse(selector or "")
+        try:
+            data = to_json(selector)
+            if "matchLabels" not in data and all(isinstance(value, str) for value in data.values()):
+                data = {"matchLabels": data}
+            msgspec.convert(data, _Structured)
+        except (TypeError, msgspec.ValidationError) as error:
+            expected = 'a selector such as "app=web", {"app": "web"} or {"matchLabels": {"app": "web"}}'
+            raise TypeError(f"{argument}: expected {expected}, got {brief_repr(selector)} ({error})") from None
+        return cls.from_dict(data)
 
     @classmethod
     def parse(cls, text: str) -> LabelSelector:
@@ -173,8 +209,8 @@ def _expression(expression: Mapping[str, Any]) -> LabelRequirement:
     operator = _EXPRESSION_OPERATORS.get(name) if isinstance(name, str) else None
     if not isinstance(key, str) or operator is None:
         raise SelectorError(f"{dict(expression)!r}: key and operator (In, NotIn, Exists or DoesNotExist) are required")
-    if operator in ("in", "notin") and not values:
-        raise SelectorError(f"label {key!r}: {name} needs values")
+    if operator in ("in", "notin") and (not values or isinstance(values, str)):
+        raise SelectorError(f"label {key!r}: {name} needs values, as a list; got {expression.get('values')!r}")
     if operator in ("exists", "!") and values:
         raise SelectorError(f"label {key!r}: {name} takes no values")
     return _requirement(key, operator, values)
@@ -184,18 +220,8 @@ class _Parser:
     """Recursive descent parser for label selectors."""
 
     def __init__(self, text: str) -> None:
-        self._tokens = list(self._split(text))
+        self._tokens: list[str] = _TOKEN.findall(text)
         self._at = 0
-
-    @staticmethod
-    def _split(text: str) -> Iterator[str]:
-        at, text = 0, text.rstrip()
-        while at < len(text):
-            match = _TOKEN.match(text, at)
-            if match is None:  # unreachable: every character is a symbol, whitespace or part of a word
-                raise SelectorError(f"cannot read {text[at:]!r}")
-            yield match.group(1)
-            at = match.end()
 
     def _peek(self) -> str:
         return self._tokens[self._at] if self._at < len(self._tokens) else ""
@@ -282,6 +308,17 @@ class FieldSelector:
     requirements: tuple[FieldRequirement, ...] = ()
 
     @classmethod
+    def of(cls, selector: Fields, argument: str = "field_selector") -> FieldSelector:
+        """Convert a selector in any form.
+
+        :param selector: text for `parse`, or None, which matches everything
+        :param argument: its name, for the error
+        :raises TypeError: it is something else
+        """
+        expect(isinstance(selector, Fields), argument, 'a selector such as "spec.nodeName=edge-1"', selector)
+        return selector if isinstance(selector, FieldSelector) else cls.parse(selector or "")
+
+    @classmethod
     def parse(cls, text: str) -> FieldSelector:
         r"""Parse ``field=value``, ``==`` or ``!=``, joined by commas. In values, ``\,``, ``\=`` and ``\\`` are escapes.
 
@@ -323,6 +360,10 @@ class FieldSelector:
 
     def __str__(self) -> str:
         return ",".join(map(str, self.requirements))
+
+
+Labels: TypeAlias = LabelSelector | str | Mapping[str, Any] | Any | None  # models have no common base class
+Fields: TypeAlias = FieldSelector | str | None
 
 
 def field_text(obj: Mapping[str, Any], path: str) -> str:

@@ -27,6 +27,7 @@ from informers.transport.impersonation import Impersonation
 from informers.transport.kubeconfig import KubeconfigSource
 from informers.transport.official import ApiClientSource
 from informers.transport.transport import RequestTrace, Transport
+from workqueue.clock import validate_seconds
 
 if TYPE_CHECKING:
     from kubernetes.client import ApiClient
@@ -271,7 +272,7 @@ class Client:
         query = query_of(
             container=container,
             tailLines=tail,
-            sinceSeconds=since_seconds,
+            sinceSeconds=since_seconds and validate_seconds(since_seconds, "since_seconds"),
             previous=previous or None,
             limitBytes=limit_bytes,
         )

@@ -15,15 +15,17 @@ from urllib.parse import quote
 
 import msgspec
 
+from informers.arguments import check_namespace
 from informers.errors import InvalidNameError, ScopeError
 from informers.key import ObjectKey
 from informers.list_watch import Outage, WatchListSupport, WatchStream
 from informers.objects.object import Object
-from informers.objects.selectors import FieldSelector, LabelSelector
+from informers.objects.selectors import Fields, FieldSelector, Labels, LabelSelector
 from informers.objects.views import plain
 from informers.redaction import brief_repr
 from informers.rest.decoder import ObjectDecoder
 from informers.transport.connection import Cancellation
+from workqueue.clock import validate_delay
 
 _METHODS = {
     "create": "POST",
@@ -220,16 +222,16 @@ def query_of(**values: Any) -> dict[str, str]:
     }
 
 
-def selector_text(selector: str | LabelSelector | FieldSelector | None) -> str | None:
-    """Return a selector as text, or None if it selects everything. Raises ValueError for one that selects nothing."""
-    if isinstance(selector, LabelSelector) and selector.impossible:
+def selection(label_selector: Labels, field_selector: Fields) -> dict[str, str]:
+    """Return the query parameters for the two selectors. Text is left for the server to check.
+
+    Raises ValueError for a selector that selects nothing.
+    """
+    labels = label_selector if isinstance(label_selector, str) else LabelSelector.of(label_selector, "label_selector")
+    fields = field_selector if isinstance(field_selector, str) else FieldSelector.of(field_selector)
+    if labels == LabelSelector.nothing():
         raise ValueError("a selector that matches nothing cannot be sent to an API server")
-    return str(selector) or None if selector is not None else None
-
-
-def selection(label_selector: str | LabelSelector | None, field_selector: str | FieldSelector | None) -> dict[str, str]:
-    """Return the query parameters for the two selectors."""
-    return query_of(labelSelector=selector_text(label_selector), fieldSelector=selector_text(field_selector))
+    return query_of(labelSelector=str(labels) or None, fieldSelector=str(fields) or None)
 
 
 def write_options(dry_run: bool, field_manager: str | None, field_validation: str | None) -> dict[str, str]:
@@ -247,13 +249,11 @@ def delete_options(
     """Return the body of a delete request."""
     if propagation not in (None, "Background", "Foreground", "Orphan"):
         raise ValueError(f"propagation: expected 'Background', 'Foreground' or 'Orphan', got {propagation!r}")
-    if grace_period is not None and grace_period < 0:
-        raise ValueError(f"grace_period must not be negative: {grace_period}")
     options: dict[str, Any] = {"kind": "DeleteOptions", "apiVersion": "v1"}
     if propagation is not None:
         options["propagationPolicy"] = propagation
     if grace_period is not None:
-        options["gracePeriodSeconds"] = int(grace_period)
+        options["gracePeriodSeconds"] = int(validate_delay(grace_period, "grace_period"))
     if preconditions:
         options["preconditions"] = preconditions
     if dry_run:
@@ -301,6 +301,7 @@ def _check_scope(info: ResourceInfo, key: ObjectKey) -> None:
 
 def scope(info: ResourceInfo, namespace: str | None) -> str:
     """Return the namespace of a list or watch, "" for all. Raises ScopeError if the resource is cluster-scoped."""
+    check_namespace(namespace)
     if namespace and not info.namespaced:
         raise ScopeError(
             f"{info.plural} are cluster-scoped and not in any namespace: use namespace=None, not {namespace!r}"

@@ -20,7 +20,7 @@ from informers.list_watch import ObjectList, WatchStream
 from informers.objects.compression import Compression
 from informers.objects.models import ModelT, from_object, to_json
 from informers.objects.object import Object
-from informers.objects.selectors import FieldRequirement, FieldSelector, LabelSelector
+from informers.objects.selectors import FieldRequirement, Fields, Labels
 from informers.objects.source import FieldCache
 from informers.objects.unknown_fields import keep_unknown_fields
 from informers.objects.views import plain
@@ -39,19 +39,16 @@ from informers.rest.request import (
     query_of,
     scope,
     selection,
-    selector_text,
     without_version,
     write_options,
 )
 from informers.rest.resource_list_watch import ResourceListWatch, describe_scope
 from informers.rest.wait_until import ObjectWait
-from workqueue.clock import Deadline
+from workqueue.clock import Deadline, validate_delay
 
 FieldValidation = Literal["Strict", "Warn", "Ignore"]
 PatchType = Literal["merge", "json", "strategic"]
 Propagation = Literal["Background", "Foreground", "Orphan"]
-Labels = str | LabelSelector
-Fields = str | FieldSelector
 
 _PATCH_TYPES: Mapping[str, str] = {
     "merge": "application/merge-patch+json",
@@ -161,8 +158,8 @@ class Resource(Generic[ModelT]):
         self,
         *,
         namespace: str | None = None,
-        label_selector: Labels | None = None,
-        field_selector: Fields | None = None,
+        label_selector: Labels = None,
+        field_selector: Fields = None,
         limit: int | None = None,
         continue_: str | None = None,
         resource_version: str | None = None,
@@ -173,7 +170,7 @@ class Resource(Generic[ModelT]):
         """Return a list of objects, or one page of it.
 
         :param namespace: None means all namespaces
-        :param label_selector: such as "app=web,tier!=cache"
+        :param label_selector: such as "app=web,tier!=cache"; see `LabelSelector.of`
         :param field_selector: such as "spec.nodeName=node-1"; the server supports only a few fields per kind
         :param limit: the most objects in a page; None returns all
         :param continue_: the token from the previous page
@@ -204,8 +201,8 @@ class Resource(Generic[ModelT]):
         *,
         page_size: int = 500,
         namespace: str | None = None,
-        label_selector: Labels | None = None,
-        field_selector: Fields | None = None,
+        label_selector: Labels = None,
+        field_selector: Fields = None,
         metadata_only: bool = False,
         timeout: float | None = None,
     ) -> Iterator[ModelT]:
@@ -213,7 +210,7 @@ class Resource(Generic[ModelT]):
 
         :param page_size: the most objects per request
         :param namespace: None means all namespaces
-        :param label_selector: such as "app=web,tier!=cache"
+        :param label_selector: such as "app=web,tier!=cache"; see `LabelSelector.of`
         :param field_selector: such as "spec.nodeName=node-1"; the server supports only a few fields per kind
         :param metadata_only: fetch the objects without spec, data and status
         :param timeout: seconds for each page; by default the client's
@@ -243,8 +240,8 @@ class Resource(Generic[ModelT]):
         self,
         *,
         namespace: str | None = None,
-        label_selector: Labels | None = None,
-        field_selector: Fields | None = None,
+        label_selector: Labels = None,
+        field_selector: Fields = None,
         resource_version: str | None = None,
         timeout_seconds: float | None = None,
         allow_bookmarks: bool = True,
@@ -259,7 +256,7 @@ class Resource(Generic[ModelT]):
         may be called from any thread and ends a blocked read.
 
         :param namespace: None means all namespaces
-        :param label_selector: such as "app=web,tier!=cache"
+        :param label_selector: such as "app=web,tier!=cache"; see `LabelSelector.of`
         :param field_selector: such as "spec.nodeName=node-1"; the server supports only a few fields per kind
         :param resource_version: watch for changes after this version; None begins with the current objects
         :param timeout_seconds: asks the server to end the stream after that time; 30 s later, the connection counts as
@@ -273,7 +270,7 @@ class Resource(Generic[ModelT]):
         deadline = self._deadline(timeout)
         if send_initial_events and resource_version_match is None:
             resource_version_match = "NotOlderThan"
-        seconds = None if timeout_seconds is None else max(1, round(timeout_seconds))
+        seconds = None if timeout_seconds is None else max(1, round(validate_delay(timeout_seconds, "timeout_seconds")))
         query = {"watch": "true", **selection(label_selector, field_selector)}
         query |= query_of(
             resourceVersion=resource_version, timeoutSeconds=seconds, allowWatchBookmarks=allow_bookmarks or None,
@@ -304,15 +301,15 @@ class Resource(Generic[ModelT]):
         self,
         *,
         namespace: str | None = None,
-        label_selector: Labels | None = None,
-        field_selector: Fields | None = None,
+        label_selector: Labels = None,
+        field_selector: Fields = None,
         managed_fields: bool | None = None,
         metadata_only: bool = False,
     ) -> ResourceListWatch:
         """Return a source for a `Reflector` or `SharedInformer`: this resource in one scope.
 
         :param namespace: None means all namespaces
-        :param label_selector: such as "app=web,tier!=cache"
+        :param label_selector: such as "app=web,tier!=cache"; see `LabelSelector.of`
         :param field_selector: such as "spec.nodeName=node-1"; the server supports only a few fields per kind
         :param managed_fields: keep metadata.managedFields; by default as the client does
         :param metadata_only: fetch the objects without spec, data and status
@@ -320,7 +317,7 @@ class Resource(Generic[ModelT]):
         resource = self._untyped()
         if managed_fields is not None:
             resource = resource.with_managed_fields(managed_fields)
-        labels, fields = selector_text(label_selector), selector_text(field_selector)
+        labels, fields = map(selection(label_selector, field_selector).get, ("labelSelector", "fieldSelector"))
         selected: dict[str, Any] = {"namespace": namespace, "label_selector": labels, "field_selector": fields}
         return ResourceListWatch(
             partial(resource.list, **selected, metadata_only=metadata_only),
@@ -570,8 +567,8 @@ class Resource(Generic[ModelT]):
         self,
         *,
         namespace: str | None = None,
-        label_selector: Labels | None = None,
-        field_selector: Fields | None = None,
+        label_selector: Labels = None,
+        field_selector: Fields = None,
         propagation: Propagation | None = None,
         grace_period: int | None = None,
         dry_run: bool = False,
@@ -580,7 +577,7 @@ class Resource(Generic[ModelT]):
         """Delete all objects that the selectors match, one by one; a failure may leave some of them deleted.
 
         :param namespace: required, unless the kind is cluster-scoped
-        :param label_selector: such as "app=web,tier!=cache"
+        :param label_selector: such as "app=web,tier!=cache"; see `LabelSelector.of`
         :param field_selector: such as "spec.nodeName=node-1"; the server supports only a few fields per kind
         :param propagation: whether dependents are deleted afterwards, first, or not at all; the default depends on the
             kind

@@ -12,7 +12,7 @@ from informers.errors import ApiError, ConflictError, ExpiredError, GoneError, R
 from informers.key import ObjectKey
 from informers.list_watch import ObjectList, WatchStream
 from informers.objects.object import Object
-from workqueue.clock import Clock, Deadline, MonotonicClock
+from workqueue.clock import Clock, Deadline, MonotonicClock, validate_seconds
 from workqueue.rate_limiters import exponential_delay
 
 T = TypeVar("T")
@@ -140,7 +140,7 @@ def retry_on_conflict(
         try:
             return fn()
         except ConflictError:
-            until = clock.now() + delay * factor**attempt * random.uniform(1.0, 1.5)
+            until = clock.now() + validate_seconds(delay, "delay") * factor**attempt * random.uniform(1.0, 1.5)
             with condition:
                 while (left := until - clock.now()) > 0:
                     clock.wait(condition, left)

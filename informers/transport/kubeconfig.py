@@ -48,6 +48,8 @@ class KubeconfigSource:
         parts = [os.path.expanduser(part) for part in given.split(os.pathsep) if part]
         self._paths = [Path(part).absolute() for part in parts]  # the process may change its working directory
         self._path = os.pathsep.join(map(str, self._paths))
+        if path is None and os.environ.get("KUBECONFIG"):
+            self._path += " (from $KUBECONFIG)"
         self._advice = "" if path is not None else _ADVICE
         self._context = context
         self._plugin = ExecPlugin()

@@ -6,16 +6,10 @@ import inspect
 from collections.abc import Callable, Collection
 from contextlib import suppress
 
+from informers.arguments import expect as expect
 from informers.objects.models import kind_of
-from informers.redaction import brief_repr
 
 KIND = 'the model class of a kind, or a pair (api_version, kind) such as ("apps/v1", "Deployment")'
-
-
-def expect(valid: object, argument: str, expected: str, value: object) -> None:
-    """Raise TypeError with the argument's name, the expected type and the value unless `valid` is true."""
-    if not valid:
-        raise TypeError(f"{argument}: expected {expected}, got {brief_repr(value)}")
 
 
 def is_kind(value: object) -> bool:

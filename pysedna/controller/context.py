@@ -11,9 +11,10 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
-from informers import KindNotFoundError, LabelSelector, Lister, Object, ObjectKey
+from informers import KindNotFoundError, Lister, Object, ObjectKey
 from informers.key import as_key
 from informers.objects.models import Kind, from_object, kind_of
+from informers.objects.selectors import Labels
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.result import Child, Children
 from pysedna.controller.errors import ControllerError
@@ -29,7 +30,6 @@ if TYPE_CHECKING:
     from informers import Client
 
 T = TypeVar("T")
-Labels = LabelSelector | str | None
 
 
 @dataclass
@@ -154,7 +154,7 @@ class Context:
 
         :param kind: a model class, or (api_version, kind)
         :param namespace: None means the whole cluster
-        :param selector: for labels, such as "app=web"
+        :param selector: for labels, such as "app=web", or as a spec has it: ``{"matchLabels": {"app": "web"}}``
         """
         with suppress(CacheMiss):
             return [_decode(obj, kind) for obj in self._reader.list(kind_of(kind), namespace, selector)]
@@ -187,7 +187,7 @@ class Context:
 
         :param kind: a model class, or (api_version, kind)
         :param namespace: None means the whole cluster
-        :param selector: for labels, such as "app=web"
+        :param selector: for labels, such as "app=web", or as a spec has it: ``{"matchLabels": {"app": "web"}}``
         """
         return await on_thread(lambda: self.list(kind, namespace=namespace, selector=selector))()
 

@@ -9,6 +9,7 @@ from typing import Any
 
 import msgspec
 
+from informers.arguments import as_list, expect
 from informers.objects.views import Json
 from informers.redaction import brief_repr
 from pysedna.crds.structural import PRESERVE, json_schema, to_structural, unobserved_status
@@ -81,11 +82,15 @@ def crd(
     :raises ValueError: `api_version` or a name is invalid, a path does not lead to a suitable field, or one of
         `versions` is repeated or has another group, kind or scope
     """
+    expect(isinstance(type_, type), "type_", "a class, such as a CustomResource", type_)
+    for argument, value in (("columns", columns), ("wide_columns", wide_columns)):
+        expect(isinstance(value, Mapping | None), argument, 'a dict such as {"Size": ".spec.size"}', value)
+    short_names, categories = as_list(short_names, "short_names"), as_list(categories, "categories")
     described = json_schema(type_)
     schema = _root_schema(described, type_.__name__, namespaced)
     if max_name_length is not None:
-        if not 1 <= max_name_length <= 253:
-            raise ValueError(f"max_name_length must be between 1 and 253, not {max_name_length}")
+        if max_name_length not in range(1, 254):
+            raise ValueError(f"max_name_length must be between 1 and 253, not {max_name_length!r}")
         name_schema = {"type": "string", "maxLength": max_name_length}
         schema["properties"]["metadata"] = {"type": "object", "properties": {"name": name_schema}}
     _check_empty_status(type_)
@@ -123,7 +128,7 @@ def crd(
     }
     scope = "Namespaced" if namespaced else "Cluster"
     spec: Json = {"group": group, "names": names, "scope": scope, "versions": [served]}
-    for other in versions:
+    for other in as_list(versions, "versions"):
         _add_version(spec, _definition_of(other, shared))
     _shorten([version["schema"]["openAPIV3Schema"] for version in spec["versions"]])
     return {
@@ -245,7 +250,7 @@ def _column(title: str, path: str, schema: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _scale(paths: Sequence[str], schema: Json) -> dict[str, str]:
-    if len(paths) not in (2, 3):
+    if not isinstance(paths, Sequence) or len(paths) not in (2, 3):
         raise ValueError(f"scale: expected two or three paths, got {paths!r}")
     result = {}
     for path, (name, roots, type_) in zip(paths, _SCALE, strict=False):

@@ -18,6 +18,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal
 
 from informers import BackoffConfig, Client, ReflectorConfig
+from informers.arguments import as_list
 from pysedna.apiserver.registry.kinds import built_in
 from pysedna.apiserver.store.naming import metadata_problems
 from pysedna.localcluster.errors import ClusterNotRunningError, StartError
@@ -227,7 +228,7 @@ class LocalCluster:
             self._plane.restart_controllers()  # otherwise garbage collection ignores the new kinds for up to 30 seconds
             return
         resource = self.client.resource("apiextensions.k8s.io/v1", "CustomResourceDefinition")
-        for definition in definitions:
+        for definition in as_list(definitions, "definitions"):
             create_or_update(resource, definition, partial(_set_spec, definition["spec"]))
 
     def compact(self) -> None:
@@ -279,10 +280,8 @@ def _set_spec(spec: Mapping[str, Any], definition: dict[str, Any]) -> None:
 
 
 def _check_node_names(nodes: Sequence[str]) -> list[str]:
-    if isinstance(nodes, str):
-        raise ValueError(f"nodes: expected a list of names, got the string {nodes!r}")
     resource = built_in("Node").resource
-    for name in nodes:
+    for name in as_list(nodes, "nodes"):
         # The name is also the value of the label kubernetes.io/hostname.
         if any(metadata_problems(resource, {"name": name, "labels": {"kubernetes.io/hostname": name}})):
             raise ValueError(f"nodes: invalid name {name!r}: use at most 63 of the characters a-z, 0-9, '-' and '.'")
@@ -295,7 +294,7 @@ def _check_node_names(nodes: Sequence[str]) -> list[str]:
 def _process_names(processes: bool | Sequence[str], nodes: Sequence[str]) -> list[str]:
     if isinstance(processes, bool):
         return [*nodes] if processes else []
-    unknown = sorted(set(processes) - set(nodes))
+    unknown = sorted(set(as_list(processes, "processes")) - set(nodes))
     if unknown:
         raise ValueError(f"processes: unknown nodes: {', '.join(unknown)}; the nodes are {', '.join(nodes) or 'none'}")
     return [*processes]

@@ -9,7 +9,7 @@ from pathlib import Path
 from informers.private_files import trusted_path, write_private
 
 
-def self_signed(directory: Path, *hosts: str) -> tuple[Path, Path]:
+def self_signed(directory: str | Path, *hosts: str) -> tuple[Path, Path]:
     """Create a certificate that is valid for 30 days, and its key. Return both files.
 
     Clients can trust the certificate itself.
@@ -19,7 +19,7 @@ def self_signed(directory: Path, *hosts: str) -> tuple[Path, Path]:
     :raises OSError: the program ``openssl`` is missing, or the files cannot be written
     """
     names = ",".join(f"{'IP' if _is_address(host) else 'DNS'}:{host}" for host in hosts)
-    certificate, key = trusted_path(directory / "tls.crt"), write_private(directory / "tls.key", "")
+    certificate, key = trusted_path(Path(directory, "tls.crt")), write_private(Path(directory, "tls.key"), "")
     command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
     files = ["-keyout", str(key), "-out", str(certificate)]
     subject = ["-subj", "/CN=test", "-addext", f"subjectAltName={names}"]

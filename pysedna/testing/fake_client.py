@@ -8,6 +8,7 @@ from typing import Any
 
 import msgspec
 
+from informers.arguments import as_list, expect
 from informers.key import ObjectKey, as_key
 from informers.objects.models import Kind, kind_of, to_json
 from informers.objects.object import Object
@@ -65,7 +66,7 @@ class FakeClient(Client):
         managed_fields: bool = False,
     ) -> None:
         plain = [Object.from_dict(to_json(obj)).to_dict() for obj in objects]
-        served = [kind_of(kind) if isinstance(kind, type) else kind for kind in kinds]
+        served = [kind_of(kind) if isinstance(kind, type) else kind for kind in as_list(kinds, "kinds")]
         self._fake = FakeBackend(_definitions(served, plain), plain, clock=clock or MonotonicClock(), now=now)
         super().__init__(self._fake, managed_fields=managed_fields)
 
@@ -99,6 +100,7 @@ class FakeClient(Client):
         :param applied: the request takes effect, and only its response is lost
         :raises ValueError: the verb is unknown
         """
+        expect(isinstance(kind, str), "kind", 'a name such as "Pod"', kind)
         self._fake.fail_next(verb, kind, error, times=times, applied=applied)
 
     def stored(self, api_version: str, kind: str, key: ObjectKey | str | None = None) -> Sequence[Object]:

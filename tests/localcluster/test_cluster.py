@@ -101,5 +101,5 @@ def test_clients_of_a_cluster_that_another_one_replaces_notice_it() -> None:
 
 @pytest.mark.parametrize("nodes", [["A B"], [""], ["n1", "n1"], ["n" * 64], "node-1"])
 def test_invalid_node_names_are_refused_before_anything_starts(nodes: Any) -> None:
-    with pytest.raises(ValueError, match=r"node"):
+    with pytest.raises((TypeError, ValueError), match="nodes: "):
         LocalCluster(nodes=nodes)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from informers import Event, Object
+from informers.arguments import expect
 from pysedna.controller.children.marks import PAUSED
 
 
@@ -13,6 +14,7 @@ def is_paused(obj: Object) -> bool:
 
     :param obj: as a lister or a client returns it
     """
+    expect(isinstance(obj, Object), "obj", "an informers.Object", obj)
     return str(obj.annotations.get(PAUSED, "false")).lower() != "false"
 
 

@@ -11,6 +11,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
+from informers.arguments import expect
+
 Fields = Mapping[str, Any]
 
 _NO_DEADLINE = 2**31 - 1  # with this progressDeadlineSeconds, a Deployment gets no Progressing condition
@@ -60,6 +62,7 @@ def readiness(obj: Mapping[str, Any]) -> Readiness:
 
     :param obj: an `informers.Object` or a dict, with apiVersion and kind, as the API server returns it
     """
+    expect(isinstance(obj, Mapping), "obj", "an informers.Object or a dict, such as to_json(model)", obj)
     if _text(_part(obj, "metadata"), "deletionTimestamp"):
         return _in_progress("it is being deleted")
     status = _part(obj, "status")

@@ -10,7 +10,7 @@ import inspect
 import logging
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import lru_cache, partial
@@ -67,7 +67,7 @@ from pysedna.controller.webhooks.conversion import Conversion, check_addition
 from pysedna.controller.webhooks.request import AdmissionRequest, Operation
 from pysedna.controller.webhooks.webhook import FailurePolicy, Webhook
 from workqueue import Clock, MonotonicClock, RateLimiter, WorkQueue
-from workqueue.clock import Deadline
+from workqueue.clock import Deadline, validate_delay
 from workqueue.fork import after_fork
 from workqueue.metrics import PrometheusMetricsProvider as QueueMetrics
 
@@ -166,9 +166,7 @@ class Manager:
         expect(valid, "leader_election", "a LeaderElection or None", leader_election)
         expect(http is None or isinstance(http, str), "http", "'host:port' or None", http)
         expect(isinstance(graceful_timeout, int | float), "graceful_timeout", "a number of seconds", graceful_timeout)
-        expect(isinstance(resync, int | float), "resync", "a number of seconds", resync)
-        if not resync >= 0:
-            raise ValueError(f"resync must be at least 0 seconds, not {resync}")
+        validate_delay(resync, "resync")
         self.client = client
         self.name = name
         self.registry = registry if registry is not None else CollectorRegistry()
@@ -953,6 +951,7 @@ def runtime_of(manager: Manager) -> Runtime:
 
 def use_stand_ins(manager: Manager, stand_ins: Values | None) -> None:
     """Let lifespans have these values instead of running. For tests. Raises ValueError for one that was not added."""
+    expect(isinstance(stand_ins, Mapping | None), "lifespans", "a dict of lifespans and their values", stand_ins)
     for lifespan, value in (stand_ins or {}).items():
         if lifespan not in manager._runtime.lifespans:
             raise ValueError(f"lifespans: setup does not pass {lifespan!r} to manager.lifespan")

@@ -13,7 +13,9 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from informers import FieldSelector, GroupVersionKind, LabelSelector, NotFoundError, Object, ObjectKey, SharedInformer
+from informers.arguments import check_namespace
 from informers.cache.failure import FailureKind
+from informers.objects.selectors import Labels
 from informers.rest.request import check_key
 from pysedna.controller.reconcile.seen_secrets import SeenSecrets
 from pysedna.controller.reconcile.watches import CacheOptions
@@ -88,11 +90,11 @@ class Cache:
     @cached_property
     def label_selector(self) -> LabelSelector:
         """The parsed `options.labels`."""
-        return LabelSelector.parse(str(self.options.labels or ""))
+        return LabelSelector.of(self.options.labels)
 
     @cached_property
     def _fields(self) -> FieldSelector:
-        return FieldSelector.parse(str(self.options.fields or ""))
+        return FieldSelector.of(self.options.fields)
 
 
 class CachedReader:
@@ -125,12 +127,11 @@ class CachedReader:
                         return None
         raise CacheMiss
 
-    def list(
-        self, kind: GroupVersionKind, namespace: str | None, selector: LabelSelector | str | None
-    ) -> Sequence[Object]:
+    def list(self, kind: GroupVersionKind, namespace: str | None, selector: Labels) -> Sequence[Object]:
         """Return all objects of the namespace that match."""
+        check_namespace(namespace)
         namespace = namespace or None
-        selector = LabelSelector.parse(selector) if isinstance(selector, str) else selector
+        selector = LabelSelector.of(selector)
         if kind not in self._written:
             for cache in self._with_content(kind):
                 if cache.is_absent():

@@ -54,6 +54,7 @@ from pysedna.controller.reconcile.resync import Resync
 from pysedna.controller.reconcile.runtime import Runtime
 from pysedna.controller.reconcile.watches import LOW_PRIORITY, Watch, describe, event_handler, own_key
 from workqueue import Clock, ShutDown, Statistics, WorkQueue
+from workqueue.clock import validate_delay, validate_seconds
 
 if TYPE_CHECKING:
     from informers import Client
@@ -147,15 +148,13 @@ class Controller:
         is_ours: KeyFilter = lambda key: True,
     ) -> None:
         expect(isinstance(workers, int), "workers", "a whole number", workers)
-        expect(isinstance(min_interval, int | float), "min_interval", "a number of seconds", min_interval)
+        validate_delay(min_interval, "min_interval")
         expect(timeout is None or isinstance(timeout, int | float), "timeout", "a number of seconds or None", timeout)
         expect(event_delay is None or callable(event_delay), "event_delay", "a function or None", event_delay)
         if workers < 1:
             raise ValueError(f"workers must be at least 1, not {workers}")
         if timeout is not None and timeout <= 0:
             raise ValueError(f"timeout must be above 0 seconds or None, not {timeout}")
-        if not 0 <= min_interval < math.inf:
-            raise ValueError(f"min_interval must be at least 0 seconds and finite, not {min_interval}")
         self.name = name
         self.needs_leadership = needs_leadership
         self.queue = queue
@@ -207,7 +206,7 @@ class Controller:
         """
         expect(isinstance(key, ObjectKey), "key", "an ObjectKey", key)
         _log.debug("%s %s: queued by enqueue(), due in %g s", self.name, key, after)
-        self.queue.add_after(key, after, priority=priority)
+        self.queue.add_after(key, validate_seconds(after, "after"), priority=priority)
 
     def status(self) -> ControllerStatus:
         """Return the controller's current status."""

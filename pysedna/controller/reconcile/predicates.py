@@ -12,6 +12,7 @@ from typing import Any
 
 from informers import Event, LabelSelector, Object, ObjectKey
 from informers.objects.models import Kind, kind_of
+from informers.objects.selectors import Labels
 from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
 
 Predicate = Callable[[Event], bool]
@@ -59,13 +60,13 @@ def field_changed(path: str) -> Predicate:
     return lambda event: _changed(event, lambda obj: (obj.uid, read(obj)))
 
 
-def label_selector(selector: str | Mapping[str, Any] | LabelSelector) -> Predicate:
+def label_selector(selector: Labels) -> Predicate:
     """Pass events of objects that match the selector; for an update, the new state counts.
 
-    :param selector: a string such as "app in (a,b),!x", or a mapping with matchLabels and matchExpressions
+    :param selector: a string such as "app in (a,b),!x", or a mapping or model with matchLabels and matchExpressions
     :raises ValueError: it is invalid
     """
-    parsed = parse_label_selector(selector)
+    parsed = LabelSelector.of(selector)
     return lambda event: parsed.matches(event.object.labels)
 
 
@@ -76,16 +77,6 @@ def owned_by(kind: Kind) -> Predicate:
     """
     to_owners = owners(kind)
     return lambda event: any(to_owners(obj) for obj in (event.old, event.new) if obj is not None)
-
-
-def parse_label_selector(selector: str | Mapping[str, Any] | LabelSelector) -> LabelSelector:
-    """Return the selector that a string, a mapping or a `LabelSelector` stands for. Raises ValueError."""
-    if isinstance(selector, str):
-        return LabelSelector.parse(selector)
-    if isinstance(selector, LabelSelector):
-        return selector
-    expect(isinstance(selector, Mapping), "selector", "a string, a mapping or a LabelSelector", selector)
-    return LabelSelector.from_dict(selector)
 
 
 def any_of(*predicates: Predicate) -> Predicate:

@@ -6,12 +6,11 @@
 from __future__ import annotations
 
 import enum
-import math
 from dataclasses import dataclass
 
 from leaderelection import NotLeading
-from pysedna.controller.arguments import expect
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
+from workqueue.clock import validate_delay
 
 # Bugs in the reconcile, which would panic in Go. Counted separately, retried like any other error.
 PROGRAMMING_ERRORS = (
@@ -38,12 +37,8 @@ class Result:
     priority: int | None = None
 
     def __post_init__(self) -> None:
-        if self.requeue_after is None:
-            return
-        valid = isinstance(self.requeue_after, int | float)
-        expect(valid, "requeue_after", "a number of seconds or None", self.requeue_after)
-        if not (math.isfinite(self.requeue_after) and self.requeue_after >= 0):
-            raise ValueError(f"requeue_after must be at least 0 seconds and finite, not {self.requeue_after!r}")
+        if self.requeue_after is not None:
+            validate_delay(self.requeue_after, "requeue_after")
 
 
 class Ending(enum.Enum):

@@ -12,7 +12,8 @@ from typing import Any, cast
 
 from informers import Event, EventType, FieldSelector, LabelSelector, Object, ObjectKey, Reason
 from informers.objects.models import Kind, kind_of
-from pysedna.controller.arguments import KIND, expect, is_kind
+from informers.objects.selectors import Fields, Labels
+from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
 from pysedna.controller.reconcile.predicates import Predicate, check_predicates
 from pysedna.controller.reconcile.references import NamedBy
 
@@ -29,7 +30,7 @@ class CacheOptions:
 
     `Watch` and `Owns` take the same keywords. Controllers that give the same options share a cache.
 
-    :param labels: a selector such as ``"app=web"``; an object that stops matching leaves the cache
+    :param labels: a selector such as ``"app=web"``, or as a spec has it; an object that stops matching leaves the cache
     :param fields: a selector such as ``"spec.nodeName=edge-1"``; the server supports only a few fields per kind
     :param namespaces: replaces those of the manager; `ALL_NAMESPACES` for all
     :param metadata_only: fetch and cache the objects without spec, data and status
@@ -38,8 +39,8 @@ class CacheOptions:
     :param optional: run while the server does not serve the kind, and reconcile everything again when it appears
     """
 
-    labels: LabelSelector | str | None = None
-    fields: FieldSelector | str | None = None
+    labels: Labels = None
+    fields: Fields = None
     namespaces: Sequence[str] | None = None
     metadata_only: bool = False
     managed_fields: bool = False
@@ -47,8 +48,8 @@ class CacheOptions:
     optional: bool = False
 
     def __post_init__(self) -> None:
-        expect(isinstance(self.labels, LabelSelector | str | None), "labels", 'a selector such as "a=b"', self.labels)
-        expect(isinstance(self.fields, FieldSelector | str | None), "fields", 'a selector such as "a=b"', self.fields)
+        object.__setattr__(self, "labels", str(LabelSelector.of(self.labels, "labels")) or None)
+        FieldSelector.of(self.fields, "fields")
         expect(self.transform is None or callable(self.transform), "transform", "a function", self.transform)
 
     @property
@@ -135,6 +136,7 @@ class Watch(CacheOptions):
         super().__post_init__()
         expect(is_kind(self.kind), "kind", KIND, self.kind)
         expect(callable(self.map) or isinstance(self.map, NamedBy), "map", "a function", self.map)
+        expect(is_collection(self.observers, callable), "observers", "a list of functions", self.observers)
         check_predicates(self.predicates)
 
 

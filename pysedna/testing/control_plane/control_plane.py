@@ -11,6 +11,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any
 
+from informers.arguments import as_list
 from informers.private_files import make_trusted_directory
 from informers.rest.client import Client
 from pysedna.testing.control_plane.binaries import find_binaries
@@ -57,8 +58,8 @@ class ControlPlane:
     ) -> None:
         self._settings = settings if settings is not None else Settings.from_environment()
         self._folder_wanted = None if folder is None else Path(folder)
-        self._controllers = tuple(controllers)
-        self._api_server_args = tuple(api_server_args)
+        self._controllers = tuple(as_list(controllers, "controllers"))
+        self._api_server_args = tuple(as_list(api_server_args, "api_server_args"))
         self._etcd_tls = etcd_tls
         self._folder: Path | None = None
         self._servers: Servers | None = None

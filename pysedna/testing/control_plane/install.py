@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from typing import Any
 
+from informers.arguments import as_list
 from informers.errors import AlreadyExistsError, ApiError, ConflictError, NotFoundError
 from informers.key import ObjectKey
 from informers.objects.object import Object
@@ -38,7 +39,7 @@ def create_or_replace(client: Client, definition: Definition) -> Object:
 
 def install_crds(client: Client, definitions: Iterable[Definition], *, timeout: float) -> None:
     """Create or replace definitions, and wait until they are served. Raises ApiError, ServerStartError."""
-    definitions = list(definitions)
+    definitions = as_list(definitions, "definitions")
     for definition in definitions:
         create_or_replace(client, definition)
     wait_until_served(client, definitions, timeout=timeout)

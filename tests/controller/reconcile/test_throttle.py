@@ -77,5 +77,5 @@ def test_a_delayed_event_waits_for_its_time_or_for_an_event_without_delay(run: R
 
 @pytest.mark.parametrize("value", [-1, float("inf"), float("nan")])
 def test_an_invalid_interval_is_refused(value: float) -> None:
-    with pytest.raises(ValueError, match="min_interval must be at least 0 seconds and finite"):
+    with pytest.raises(ValueError, match="min_interval must be"):
         Manager(FakeClient(), name="m").controller("x", CONFIG_MAP, lambda key, context: None, min_interval=value)

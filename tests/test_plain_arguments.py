@@ -1,0 +1,112 @@
+"""The plain values that a user would pass either work, or raise an error that names the argument and the value."""
+
+from collections.abc import Callable
+from datetime import timedelta
+from typing import Any
+
+import msgspec
+import pytest
+from kubernetes.client import V1LabelSelector, V1LabelSelectorRequirement
+from lightkube.models.meta_v1 import LabelSelector, LabelSelectorRequirement, ObjectMeta
+from lightkube.resources.core_v1 import ConfigMap
+
+from informers import SharedInformerFactory
+from informers.objects.object import Object
+from pysedna import CacheOptions, Context, CustomResource, Manager, Result, crd
+from pysedna.testing import ControlPlane, FakeClient, reconcile_once
+from workqueue import WorkQueue
+
+MAP = ("v1", "ConfigMap")
+IS_RED = {"key": "team", "operator": "In", "values": ["red"]}
+
+
+class Selector(msgspec.Struct, rename="camel"):
+    match_labels: dict[str, str] | None = None
+
+
+class App(CustomResource):
+    api_version = "example.com/v1"
+    spec: dict[str, str]
+
+
+def manifest(team: str) -> dict[str, Any]:
+    metadata = {"name": team, "namespace": "default", "labels": {"team": team}}
+    return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}
+
+
+@pytest.fixture
+def client() -> FakeClient:
+    return FakeClient(manifest("red"), manifest("blue"))
+
+
+@pytest.mark.parametrize(
+    ("selector", "expected"),
+    [
+        ({"matchLabels": {"team": "red"}}, {"red"}),
+        ({"matchLabels": None, "matchExpressions": [IS_RED]}, {"red"}),
+        ({"team": "red"}, {"red"}),
+        (Object.from_dict({"metadata": {}, "spec": {"matchExpressions": [IS_RED]}})["spec"], {"red"}),
+        (LabelSelector(matchExpressions=[LabelSelectorRequirement("team", "NotIn", ["blue"])]), {"red"}),
+        (V1LabelSelector(match_expressions=[V1LabelSelectorRequirement(**IS_RED)]), {"red"}),
+        (Selector({"team": "red"}), {"red"}),
+        (Selector(), {"red", "blue"}),
+        ({}, {"red", "blue"}),
+    ],
+)
+def test_every_reader_takes_the_selector_of_a_spec(client: FakeClient, selector: Any, expected: set[str]) -> None:
+    found = [list(client.resource(MAP).list(label_selector=selector))]
+    with SharedInformerFactory(client) as factory:
+        selected, whole = factory.informer(MAP, label_selector=selector), factory.informer(MAP)
+        factory.start()
+        factory.wait_for_sync(30)
+        found += [selected.lister.list(), whole.lister.list(selector=selector)]
+
+    def reconcile(key: object, context: Context) -> None:
+        found.extend([context.lister(MAP).list(), list(context.list(MAP, selector=selector))])
+
+    def setup(manager: Manager) -> None:
+        manager.controller("teams", MAP, reconcile, cache=CacheOptions(labels=selector))
+
+    reconcile_once(setup, client, "default/red")
+    assert [{obj.name for obj in objects} for objects in found] == [expected] * 5
+
+
+@pytest.mark.parametrize("selector", [{"matchLabel": {"team": "red"}}, {"matchLabels": "team=red"}, ["team=red"]])
+def test_a_malformed_selector_deletes_nothing(client: FakeClient, selector: Any) -> None:
+    with pytest.raises(TypeError, match="label_selector: expected a selector such as"):
+        client.resource(MAP).delete_collection(namespace="default", label_selector=selector)
+    assert not client.writes
+
+
+@pytest.mark.parametrize(
+    "key",
+    [
+        ["default", "red"],
+        manifest("red"),
+        Object.from_dict(manifest("red")),
+        ConfigMap(metadata=ObjectMeta(name="red", namespace="default")),
+    ],
+)
+def test_an_object_stands_for_its_key(client: FakeClient, key: Any) -> None:
+    assert client.resource(MAP).get(key).name == "red"
+
+
+@pytest.mark.parametrize(
+    ("argument", "value", "call"),
+    [
+        ("key", None, lambda value: FakeClient().resource(MAP).get(value)),
+        ("namespace", ["a"], lambda value: FakeClient().resource(MAP).list(namespace=value)),
+        ("timeout", "30s", lambda value: FakeClient().resource(MAP).list(timeout=value)),
+        ("resync", "30s", lambda value: SharedInformerFactory(FakeClient(), resync=value).informer(MAP)),
+        ("delay", timedelta(1), lambda value: WorkQueue[str]().add_after("a", value)),
+        ("requeue_after", timedelta(1), lambda value: Result(requeue_after=value)),
+        ("kinds", App, lambda value: FakeClient(kinds=value)),
+        ("short_names", "app", lambda value: crd(App, short_names=value)),
+        ("columns", [".spec.a"], lambda value: crd(App, columns=value)),
+        ("api_server_args", "--v=2", lambda value: ControlPlane(api_server_args=value)),
+    ],
+)
+def test_a_wrong_value_is_named_with_its_argument(argument: str, value: object, call: Callable[[Any], object]) -> None:
+    with pytest.raises(TypeError, match=f"^{argument}: expected ") as caught:
+        call(value)
+    assert str(caught.value).endswith(f"got {value!r}")
