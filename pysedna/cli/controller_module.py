@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from itertools import takewhile
 from pathlib import Path
 from types import ModuleType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import click
 
@@ -102,31 +102,20 @@ class ControllerModule:
     def __init__(self, source: Source) -> None:
         self._source = source
         source.locate()
-        self._module = _import_module(source.argument) if source.file is None else _import_file(source.file)
+        self.variables = vars(_import_module(source.argument) if source.file is None else _import_file(source.file))
 
     def add_to(self, manager: "Manager") -> None:
         """Call the function `setup(manager)` of the module."""
-        setup = getattr(self._module, "setup", None)
+        setup = self.variables.get("setup")
         if not callable(setup):
             problem = f"{self._source}: expected a function setup(manager) that adds the controllers to the manager"
-            if hasattr(self._module, "__path__"):
+            if "__path__" in self.variables:
                 problem += f"; if a module of this package has it, name that module: {self._source}.MODULE"
             raise Failure(problem)
         if inspect.iscoroutinefunction(setup):
             raise Failure(f"{self._source}: setup must be a plain function, even if reconcile is async")
         with _own_traceback():
             setup(manager)
-
-    def crds(self, *, warn_if_none: bool = True) -> list[dict[str, Any]]:
-        """Return the CustomResourceDefinitions in the variables of the module, including those in lists."""
-        found: dict[str, dict[str, Any]] = {}
-        for value in vars(self._module).values():
-            for candidate in value if isinstance(value, list | tuple) else (value,):
-                if isinstance(candidate, dict) and candidate.get("kind") == "CustomResourceDefinition":
-                    found[candidate["metadata"]["name"]] = candidate
-        if warn_if_none and not found:
-            click.echo(f"{self._source} defines no CRD; a custom kind needs a line like CRD = crd(MyKind)", err=True)
-        return list(found.values())
 
 
 def _add_to_path(directory: Path) -> None:

@@ -16,9 +16,12 @@ def command(controller: Source | None) -> None:
     Install them with: pysedna crds | kubectl apply -f -
     """
     if controller is not None:
+        from pysedna.cli.manifests.declarations import crds_of
         from pysedna.controller.webhooks.conversion import needs_conversion
 
-        definitions = ControllerModule(controller).crds()
+        definitions = crds_of(ControllerModule(controller), controller.default_name)
+        if not definitions:
+            click.echo(f"{controller} defines no CRD; a custom kind needs a line like CRD = crd(MyKind)", err=True)
         for definition in filter(needs_conversion, definitions):
             name = definition["metadata"]["name"]
             click.echo(f"{name} cannot be installed without its conversion webhook: use pysedna manifests", err=True)

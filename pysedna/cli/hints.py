@@ -13,6 +13,7 @@ from informers.objects.models import kind_of
 from informers.objects.views import Json
 from pysedna.cli.mismatches import mismatches
 from pysedna.controller import Manager, Watch
+from pysedna.controller.manager.own_crds import defines
 from pysedna.controller.operator.subject import is_custom
 from pysedna.controller.webhooks.webhook import Webhook
 
@@ -34,7 +35,7 @@ def field_hints(manager: Manager, crds: Sequence[Json]) -> list[str]:
         hint
         for cls in _classes(manager)
         for crd in crds
-        if _defines(crd, kind_of(cls))
+        if defines(crd, kind_of(cls))
         for version in crd["spec"]["versions"]
         if f"{crd['spec']['group']}/{version['name']}" == kind_of(cls).api_version
         for hint in mismatches(cls, version.get("schema", {}).get("openAPIV3Schema", {}))
@@ -66,7 +67,7 @@ class ClusterHints:
                     _log.warning("the cluster has no CRD for %s in %s: %s", kind.kind, kind[0], self._advice(kind))
 
     def _is_own(self, kind: GroupVersionKind) -> bool:
-        return any(_defines(crd, kind) for crd in self._crds)
+        return any(defines(crd, kind) for crd in self._crds)
 
     def _advice(self, kind: GroupVersionKind) -> str:
         if self._is_own(kind):
@@ -92,10 +93,6 @@ def add_hints(manager: Manager, crds: Sequence[Json]) -> None:
     for hint in field_hints(manager, crds):
         _log.warning("%s", hint)
     manager.add(ClusterHints(manager, crds), needs_leadership=False, needs_caches=False)
-
-
-def _defines(crd: Json, kind: GroupVersionKind) -> bool:
-    return (crd["spec"]["group"], crd["spec"]["names"]["kind"]) == (kind.group, kind.kind)
 
 
 def _classes(manager: Manager) -> list[type]:

@@ -95,8 +95,9 @@ def command(**values: Any) -> None:
     CONTROLLER is a file such as controller.py, or a module such as my_operator.main. A module is looked up in the
     current directory, in src, and among the installed packages.
 
-    It must have a function `setup(manager)`, which adds its controllers to the manager. The CRDs that it defines are
-    those in its variables, such as `CRD = crd(BackupPlan)`.
+    It must have a function `setup(manager)`, which adds its controllers to the manager. Its own CRDs are in
+    variables that hold a CRD or a list of only CRDs, such as `CRD = crd(BackupPlan)`. If a reconciler owns CRDs as
+    children, only the variable `CRD` and the CRDs of reconciled kinds count.
 
     Processes with different values of --namespace use different Leases, and so work at the same time.
 
@@ -152,22 +153,25 @@ def _local_cluster(control_plane: ControlPlaneName) -> Iterator[str]:
 
 def _run(options: RunOptions) -> None:
     from pysedna.cli.hints import add_hints
+    from pysedna.controller.manager.own_crds import crds_in, own_crds
 
     controllers = ControllerModule(options.controller)
 
     def setup(manager: "Manager") -> None:
-        crds = controllers.crds() if options.install_crds else []
-        # Whether a CRD with several versions needs the conversion webhook is known only after `setup`.
-        versioned = [crd for crd in crds if len(crd["spec"]["versions"]) > 1]
-        _install(manager.client, [crd for crd in crds if crd not in versioned])
+        # `setup` may send requests for its kinds. But only after it do we know the CRDs in other variables, and
+        # whether a CRD with several versions needs the conversion webhook.
+        named = crds_in(controllers.variables.get("CRD")) if options.install_crds else []
+        early = [crd for crd in named if len(crd["spec"]["versions"]) == 1]
+        _install(manager.client, early)
         controllers.add_to(manager)
-        add_hints(manager, controllers.crds(warn_if_none=False))
+        crds = own_crds(controllers.variables, manager)
+        add_hints(manager, crds)
+        converted = [crd for crd in crds if manager.conversions() and len(crd["spec"]["versions"]) > 1]
         if options.install_crds:
             _check_conversions(manager, crds, options)
-        if not manager.conversions():
-            _install(manager.client, versioned)
+            _install(manager.client, [crd for crd in crds if crd not in (*early, *converted)])
         if options.webhooks:
-            _serve_webhooks(manager, versioned if manager.conversions() else [], options, servers)
+            _serve_webhooks(manager, converted, options, servers)
         if options.local:  # only now, so that the first write finds its CRD and is checked by the webhooks
             export = f"export KUBECONFIG={options.kubeconfig}"
             click.echo(f"to use the {options.control_plane} cluster in another terminal: {export}")

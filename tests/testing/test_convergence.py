@@ -325,7 +325,7 @@ def test_hypothesis_finds_and_shrinks_a_bug_that_needs_two_faults() -> None:
         ({"scenario": []}, "at least one function"),
         ({"setup": lambda manager: None}, "at least one controller"),
         ({"skip": ["crush"]}, "unknown fault 'crush'"),
-        ({"ignore": "App.*"}, "ignore must be a list"),
+        ({"ignore": "App.*"}, "ignore: expected a list"),
         ({"scenario": {"spec": {}}}, "an object with apiVersion, kind and a name"),
         ({"others": print}, "others must be a list"),
         ({"services": [1.5]}, "with public functions"),
@@ -337,7 +337,7 @@ def test_hypothesis_finds_and_shrinks_a_bug_that_needs_two_faults() -> None:
 )
 def test_arguments_that_would_check_nothing_are_refused(options: Json, message: str) -> None:
     arguments: Json = {"setup": operator(correct), "scenario": STEPS, **options}
-    with pytest.raises(ValueError, match=message):
+    with pytest.raises((TypeError, ValueError), match=message):
         assert_converges(**arguments)
 
 

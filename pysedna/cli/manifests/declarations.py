@@ -20,6 +20,7 @@ from pysedna.cli.manifests.options import Options
 from pysedna.cli.manifests.reconcilers import Owned
 from pysedna.cli.run import lease_name
 from pysedna.controller import LeaderElection, Manager, Permission
+from pysedna.controller.manager.own_crds import crds_in, defines, own_crds
 from pysedna.controller.operator.reconciler import ObjectReconciler
 from pysedna.controller.operator.subject import is_custom
 from pysedna.controller.rbac.resources import GroupResource, Resources
@@ -27,8 +28,8 @@ from pysedna.controller.rbac.resources import GroupResource, Resources
 
 def declarations_of(module: ControllerModule, options: Options) -> Declarations:
     """Return what the module declares, with the permissions of all its Deployments."""
-    crds = module.crds(warn_if_none=False)
     managers = [_manager(module, options, instance) for instance in instances(options)]
+    crds = own_crds(module.variables, managers[0])
     _warn_of_missing_crds(managers[0], crds)
     for hint in field_hints(managers[0], crds):
         click.echo(hint, err=True)
@@ -39,6 +40,14 @@ def declarations_of(module: ControllerModule, options: Options) -> Declarations:
     return Declarations(
         crds, permissions, first.webhooks(), first.conversions(), _owned(first), _finalized(first, crds, permissions)
     )
+
+
+def crds_of(module: ControllerModule, name: str) -> list[Json]:
+    """Return the module's own CRDs. Its `setup` is called only if they depend on it, since it may need a cluster."""
+    manager = Manager(Client(cast(Backend, _NoCluster("default"))), name=name, http=None)
+    if "setup" in module.variables and own_crds(module.variables, manager) != crds_in(module.variables.get("CRD")):
+        module.add_to(manager)
+    return own_crds(module.variables, manager)
 
 
 def _owned(manager: Manager) -> Owned:
@@ -63,10 +72,9 @@ def _finalized(manager: Manager, crds: Sequence[Json], permissions: Sequence[Per
 
 
 def _warn_of_missing_crds(manager: Manager, crds: Sequence[Json]) -> None:
-    defined = {(crd["spec"]["group"], crd["spec"]["names"]["kind"]) for crd in crds}
     declared = [*(controller.kind for controller in manager.controllers()), *(each.kind for each in manager.webhooks())]
     for kind in dict.fromkeys(map(kind_of, declared)):
-        if is_custom(kind) and (kind.group, kind.kind) not in defined:
+        if is_custom(kind) and not any(defines(crd, kind) for crd in crds):
             advice = f"unless another project installs it, add a line like {crd_line(manager, kind)}"
             click.echo(f"the module defines no CRD for {kind.kind}; {advice}", err=True)
 
@@ -112,6 +120,6 @@ class _NoCluster:
 
     def _refuse(self, *args: object, **kwargs: object) -> NoReturn:
         raise RuntimeError(
-            "setup cannot send requests, because `pysedna manifests` calls it without a cluster; "
+            "setup cannot send requests, because this command calls it without a cluster; "
             "send them from a reconcile, or from a runnable that you pass to manager.add"
         )

@@ -12,11 +12,13 @@ from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Any
 
 from informers import KindNotFoundError
+from informers.arguments import as_list
 from informers.extras import needs_extra
 from informers.objects.models import kind_of, to_json
 from pysedna.testing.convergence import outside
 from pysedna.testing.convergence.coverage import ConvergenceWarning, Coverage
 from pysedna.testing.convergence.scenario import FAULTS, Fault, Scenario, Step
+from workqueue.clock import validate_seconds
 
 if TYPE_CHECKING:
     from informers.objects.models import Kind
@@ -101,21 +103,20 @@ def assert_converges(
         from pysedna.testing.convergence.search import Search
         from pysedna.testing.convergence.simulation import idle_manager, with_watched_kinds
     steps = scenario if isinstance(scenario, list | tuple) else None
-    _validate(steps, others, services, ignore, skip, quiet, budget)
-    definitions = [*_definitions_in_module(setup), *kinds]
+    _validate(steps, others, services, skip, quiet, budget)
     shared = with_watched_kinds(
         Scenario(
             setup,
             steps or (),
-            objects,
-            definitions,
+            as_list(objects, "objects"),
+            as_list(kinds, "kinds"),
             others,
             workloads,
             invariant,
             external,
             reset,
             services,
-            ignore,
+            as_list(ignore, "ignore"),
             quiet,
             lifespans,
         )
@@ -143,13 +144,6 @@ def assert_converges(
         warnings.warn(text, ConvergenceWarning, stacklevel=2)
     print(search.coverage)
     return search.coverage
-
-
-def _definitions_in_module(setup: object) -> list[Mapping[str, Any]]:
-    """Return the definitions that `pysedna run` would install."""
-    names = getattr(setup, "__globals__", {})
-    found = [names.get("CRD"), *(names["CRDS"] if isinstance(names.get("CRDS"), list | tuple) else ())]
-    return [each for each in found if isinstance(each, Mapping) and each.get("kind") == "CustomResourceDefinition"]
 
 
 def _references(
@@ -251,7 +245,6 @@ def _validate(
     steps: Sequence[object] | None,
     others: Sequence[object],
     services: Sequence[object],
-    ignore: Sequence[str],
     skip: Collection[str],
     quiet: float,
     budget: float,
@@ -269,13 +262,10 @@ def _validate(
         raise ValueError(
             f"services must be a list of objects, classes or modules with public functions, not {services!r}"
         )
-    if not budget > 0:
-        raise ValueError(f"budget must be a positive number of writes and reconciles, not {budget}")
-    if not 1 <= quiet < math.inf:
+    if not (isinstance(budget, int | float) and budget > 0):
+        raise ValueError(f"budget must be a positive number of writes and reconciles, not {budget!r}")
+    if not 1 <= validate_seconds(quiet, "quiet") < math.inf:
         raise ValueError(f"quiet must be at least 1 second and finite, not {quiet}")
-    for argument, patterns in (("ignore", ignore), ("skip", skip)):
-        if isinstance(patterns, str):  # a star among its characters would match everything
-            raise ValueError(f"{argument} must be a list of strings, not {patterns!r}")
-    for text in skip:
+    for text in as_list(skip, "skip"):
         if not any(fnmatchcase(name, text.partition(":")[0]) for name in (*FAULTS, *_CHECKS)):
             raise ValueError(f"skip: unknown fault {text!r}: expected {', '.join((*FAULTS, *_CHECKS))}")

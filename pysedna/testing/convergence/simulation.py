@@ -30,6 +30,7 @@ from informers.objects.models import kind_of
 from informers.rest.request import Request
 from pysedna.controller import Cancelled, Controller, CustomResource, Manager, TemporaryError, TerminalError, crd
 from pysedna.controller.children.marks import OWNER_UID
+from pysedna.controller.manager.own_crds import own_crds
 from pysedna.controller.reconcile.request_pool import Task, one_by_one
 from pysedna.testing.convergence import logged, outside, states, survey
 from pysedna.testing.convergence.process import Connection, Crash, Process, user_line
@@ -69,7 +70,9 @@ def with_watched_kinds(scenario: Scenario) -> Scenario:
     kinds = [*watched, *scenario.kinds]
     classes = dict.fromkeys(kind for kind in kinds if isinstance(kind, type) and issubclass(kind, CustomResource))
     pairs = [kind_of(kind) for kind in watched if kind_of(kind) not in served]
-    return replace(scenario, kinds=[*map(crd, classes), *pairs, *scenario.kinds])
+    # Only these two names, since the module of a test may have CRDs for other tests.
+    variables = {name: getattr(scenario.setup, "__globals__", {}).get(name) for name in ("CRD", "CRDS")}
+    return replace(scenario, kinds=[*map(crd, classes), *pairs, *own_crds(variables, manager), *scenario.kinds])
 
 
 def play(
