@@ -19,6 +19,7 @@ from pysedna.cli import (
     manifests,
     models,
     new,
+    origins,
     qrm,
     run,
     simulate,
@@ -45,8 +46,15 @@ SECTIONS = {  # each in the order of use
 }
 
 
-class _GroupWithSections(click.Group):
-    """Lists the commands under the headings of `SECTIONS`, instead of alphabetically."""
+class _Commands(click.Group):
+    """Lists the commands under the headings of `SECTIONS`, and says in their errors where an option comes from."""
+
+    def invoke(self, ctx: click.Context) -> object:
+        try:
+            return super().invoke(ctx)
+        except (click.UsageError, Failure) as error:
+            error.message += origins.note(error.format_message(), error.ctx or ctx)  # type: ignore[misc]
+            raise
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         width = max(map(len, self.commands))  # the same column in all sections
@@ -56,7 +64,7 @@ class _GroupWithSections(click.Group):
 
 
 @click.group(
-    cls=_GroupWithSections,
+    cls=_Commands,
     commands=[command for commands in SECTIONS.values() for command in commands],
     context_settings={"help_option_names": ["-h", "--help"], "show_default": True},
 )

@@ -30,6 +30,10 @@ NAMESPACE = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 class Failure(click.ClickException):
     """An expected failure, reported as one line on stderr with exit code 1."""
 
+    def __init__(self, message: str) -> None:
+        super().__init__(message)
+        self.ctx = click.get_current_context(silent=True)  # as in a UsageError
+
     def show(self, file: object = None) -> None:
         """Print `error: ...` to stderr; `file` is ignored."""
         from informers.redaction import redact

@@ -14,6 +14,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from pysedna.cli import origins
+
 if TYPE_CHECKING:
     from informers.yaml import Document
 
@@ -73,6 +75,7 @@ def read(path: Path, context: click.Context) -> dict[str, Any]:
     # Only the manager, which has --edge, also reads the files of Sedna's Global Manager.
     allowed = {*options, *_WITHOUT_EFFECT, _ADDRESS, _PORT} if "edge" in options else set(options)
     values: dict[str, Any] = {}
+    places: dict[str, str] = {}
     listener: dict[str, Setting] = {}
     for setting in _settings(document, document.value):
         where = f"{path}, line {setting.line}: {setting.key}"
@@ -85,10 +88,13 @@ def read(path: Path, context: click.Context) -> dict[str, Any]:
             listener[setting.key] = setting
         elif setting.value is not None and not (setting.value == "" and setting.key in _UNSET_IF_EMPTY):
             _set(values, options[setting.key], setting.value, where, context)
+            places[options[setting.key].opts[-1]] = where
     if listener:
         host, port = (listener[key].value if key in listener else "" for key in (_ADDRESS, _PORT))
         first = next(iter(listener.values()))
-        _set(values, options["edge"], f"{host}:{port or 9000}", f"{path}, line {first.line}: websocket", context)
+        places["--edge"] = f"{path}, line {first.line}: websocket"
+        _set(values, options["edge"], f"{host}:{port or 9000}", places["--edge"], context)
+    origins.remember(places)
     return values
 
 

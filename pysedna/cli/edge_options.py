@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
@@ -86,8 +86,8 @@ class EdgeOptions:
     def __post_init__(self) -> None:
         checks = (self.edge_client_ca, self.edge_account, self.edge_tokens, self.edge_any_client)
         if not self.edge:
-            if any((*checks, self.edge_pod, self.edge_secret, self.edge_certificate, self.edge_key)):
-                raise click.UsageError("the options --edge-... need --edge HOST:PORT")
+            if given := [field.name for field in fields(self) if getattr(self, field.name)]:
+                raise click.UsageError(f"--{given[0].replace('_', '-')} needs --edge HOST:PORT")
             return
         if sum(map(bool, checks)) != 1:
             choice = "--edge-client-ca, --edge-account, --edge-tokens or --edge-any-client"

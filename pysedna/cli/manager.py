@@ -187,7 +187,7 @@ def load_controllers(names: str) -> list[Setup]:
     unknown = [name for name in wanted if name not in installed]
     if unknown or not wanted:
         choice = ", ".join(sorted(installed)) or "none"
-        raise click.UsageError(f"unknown controller: {', '.join(unknown) or repr(names)}; installed: {choice}")
+        raise click.UsageError(f"--controllers: {', '.join(unknown) or repr(names)} is unknown; installed: {choice}")
     return [_load(installed[name]) for name in dict.fromkeys(wanted)]
 
 

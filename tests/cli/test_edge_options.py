@@ -19,7 +19,7 @@ from pysedna.testing import FakeClient
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        (["--edge-any-client"], "need --edge HOST:PORT"),
+        (["--edge-any-client"], "--edge-any-client needs --edge HOST:PORT"),
         (["--edge", "0.0.0.0:9000"], "exactly one way to check who connects"),
         (["--edge", "0.0.0.0:9000", "--edge-any-client", "--edge-account", "a:b"], "exactly one way"),
         (["--edge", "0.0.0.0:9000", "--edge-any-client", "--edge-key", "FILE"], "need each other"),

@@ -192,7 +192,7 @@ def test_an_option_stays_until_it_is_replaced_or_deleted() -> None:
     manifests()
     assert objects("ClusterRole")
     saved.write_text(saved.read_text() + "replicas: 3\n")
-    assert "unknown field `replicas` (with the options in manifests/options.yaml)" in manifests(code=2)
+    assert "manifests/options.yaml: Object contains unknown field `replicas`" in manifests(code=2)
 
 
 def test_the_check_names_each_stale_file_and_the_command_and_writes_nothing() -> None:
@@ -386,3 +386,40 @@ def test_a_field_that_the_crd_calls_differently_is_reported() -> None:
     fields = 'fields = CRD["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]\n'
     FILE.write_text(PLAIN + fields + 'fields["Spec"] = fields.pop("spec")')
     assert "Fish.spec stands for spec, but the CRD calls it Spec" in manifests()
+
+
+OWNS_CRDS = '    manager.reconciler(("v1", "Secret"), print, owns=[("apiextensions.k8s.io/v1", CRD["kind"])])\n'
+POND = """
+def pond():
+    return crd(type(Fish)("Pond", (Fish,), {"kind": "Pond"}))
+"""
+
+
+@pytest.mark.parametrize(
+    ("setup", "variables", "is_own"),
+    [
+        ("", "OTHER = pond()", True),
+        ("", "CRDS = (CRD, pond())", True),
+        ("", "RELEASE = [pond(), {'kind': 'ConfigMap'}]", False),
+        ("", "RELEASE = {'crds': [pond()]}", False),
+        (OWNS_CRDS, "CHILD = pond()", False),
+        (OWNS_CRDS, "CRDS = [pond()]", False),
+        (OWNS_CRDS + '    manager.reconciler(("example.com/v1", "Pond"), print)\n', "OTHER = pond()", True),
+    ],
+)
+def test_a_crd_that_may_be_a_child_is_not_the_operators_own(setup: str, variables: str, is_own: bool) -> None:
+    FILE.write_text(PLAIN + setup + POND + variables)
+    expected = ["fish.example.com", *["ponds.example.com"] * is_own]
+    manifests()
+    assert [each["metadata"]["name"] for each in objects("CustomResourceDefinition")] == expected
+    printed = CliRunner().invoke(cli, ["crds", str(FILE)]).stdout
+    sys.modules.pop(FILE.stem)
+    assert [each["metadata"]["name"] for each in yaml.load_all(printed)] == expected
+
+
+def test_an_error_says_that_an_option_is_a_saved_one() -> None:
+    manifests("--namespace=a --per-namespace")
+    options = FOLDER / "options.yaml"
+    assert "options.yaml" not in manifests("--namespace=A", code=2)
+    options.write_text(options.read_text().replace("- a", "- A"))
+    assert "(--namespace comes from manifests/options.yaml; change or remove" in manifests(code=2)

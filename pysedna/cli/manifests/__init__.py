@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from pysedna.cli import origins
 from pysedna.cli.common import Failure
 from pysedna.cli.controller_module import ControllerModule, Source, file_or_module
 from pysedna.cli.manifests import folder
@@ -145,6 +146,7 @@ def _options(controller: Source, target: Path, given: Mapping[str, Any]) -> "Opt
         raise Failure(f"{path}: {error}") from error
     if saved.get("controller", source) != source:
         raise Failure(f"{path} is for {saved['controller']}; change it there, or choose another folder with --output")
+    origins.remember({f"--{name}": str(path) for name in saved})
     values = {"controller": source, **saved, **given}
     if "ca-file" in given:
         values["ca-file"] = os.path.relpath(given["ca-file"], target)
@@ -153,12 +155,13 @@ def _options(controller: Source, target: Path, given: Mapping[str, Any]) -> "Opt
     try:
         return msgspec.convert(values, Options)
     except msgspec.ValidationError as error:
-        raise click.UsageError(f"{error} (with the options in {path})" if saved else str(error)) from error
+        # `Options` names the option. An unknown key or a wrong type can only come from the file.
+        raise click.UsageError(str(error) if str(error).startswith("--") else f"{path}: {error}") from error
 
 
 def _certificates(path: Path) -> bytes:
     """Return the certificates in a PEM file, and nothing else: the file may also have a private key."""
-    found = _CERTIFICATE.findall(path.read_bytes().replace(b"\r", b""))
+    found = _CERTIFICATE.findall(path.read_bytes().replace(b"\r", b"")) if path.is_file() else []
     if not found:
         raise Failure(f"--ca-file: expected a certificate in PEM format in {path}")
     return b"\n".join(found) + b"\n"

@@ -164,7 +164,7 @@ def _identities(texts: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
 
 def _check_webhooks(declared: Declarations, options: Options) -> None:
     if options.tls_secret is not None and not declared.serves:
-        raise ValueError("--tls-secret is for webhooks and conversions, but the controller declares none")
+        raise ValueError("--tls-secret and --ca-file are for webhooks and conversions, but the controller has none")
     if options.home not in options.namespaces:
         return  # `webhook_configurations` exempts the namespace
     for webhook in declared.webhooks:
