@@ -73,8 +73,9 @@ class SharedInformer:
 
     Read the cache through its `lister`. Thread-safe. It cannot be started again after `stop`.
 
-    >>> from informers.testing import FakeListWatch
-    >>> informer = SharedInformer(FakeListWatch([{"metadata": {"name": "a"}}]))
+    >>> from pysedna.testing import FakeClient
+    >>> client = FakeClient({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "shop", "name": "a"}})
+    >>> informer = SharedInformer(client.resource("v1", "ConfigMap").list_watch())
     >>> added = []
     >>> handler = informer.add_event_handler(on_add=lambda obj, is_initial: added.append(obj.name))
     >>> informer.start()

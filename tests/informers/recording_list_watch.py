@@ -8,9 +8,8 @@ from typing import Any
 
 from informers import ObjectKey, ObjectList
 from informers.key import as_key
-from informers.testing import FakeListWatch
-from informers.testing.fake_list_watch import Verb
-from informers.testing.fake_watch import FakeWatch, bookmark
+from tests.informers.testing.fake_list_watch import FakeListWatch, Verb
+from tests.informers.testing.fake_watch import FakeWatch, bookmark
 
 _NOT_RECORDED = ("timeout", "allow_bookmarks")
 
