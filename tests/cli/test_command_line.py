@@ -207,20 +207,6 @@ def test_a_controller_entry_point_that_is_not_a_function_is_reported(monkeypatch
         manager_command.load_controllers("wrong")
 
 
-def test_the_demo_asks_for_a_kubeconfig_where_one_is_needed() -> None:
-    result = CliRunner().invoke(cli, ["demo", "--simulate-nodes"])
-    assert result.exit_code == 2
-    assert "--kubeconfig" in result.output
-
-
-def test_the_demo_names_a_server_that_does_not_answer(tmp_path: Path, refused: str) -> None:
-    result = run("demo", "--kubeconfig", write_kubeconfig(tmp_path / "config", refused))
-    assert result.returncode == 1
-    assert refused.removeprefix("http://") in result.stdout
-    assert "refused" in result.stdout.lower()
-    assert "Traceback" not in result.stdout + result.stderr
-
-
 @contextmanager
 def started(*words: str, program: tuple[str, str] = ("-m", "pysedna")) -> Iterator[subprocess.Popen[str]]:
     """The command in the background, with stdout and stderr in one pipe; killed if the test fails."""

@@ -118,7 +118,6 @@ def test_run_installs_the_crd_and_starts_the_controller(tmp_path: Path) -> None:
         (["localcluster", "--state=cluster.db"], "state: only the embedded control plane has this option"),
         (["localcluster", "--host=0.0.0.0"], "host: only the embedded"),
         (["localcluster", "--port=6443"], "port: only the embedded"),
-        (["demo", "--kubeconfig", __file__], "cannot be used with --kubeconfig"),
         (["run", __file__], "--control-plane needs --local"),
     ],
 )

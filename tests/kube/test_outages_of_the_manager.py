@@ -127,7 +127,7 @@ class Job:
         self.client = client
         for manifest in (*objects.models(NAMESPACE), *objects.datasets(NAMESPACE, NODES)):
             client.resource(manifest["apiVersion"], manifest["kind"]).create(manifest)
-        body = objects.federated_learning_job(NAMESPACE, NODES, batch_size="32", pin=True)
+        body = objects.federated_learning_job(NAMESPACE, NODES, batch_size="32")
         client.resource(JOB).create(body)
 
     def workers(self) -> dict[str, Object]:

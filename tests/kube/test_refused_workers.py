@@ -32,7 +32,7 @@ def manager(cluster: Cluster, namespace: str) -> Iterator[Manager]:
 
 @pytest.mark.usefixtures("manager")
 def test_workers_that_a_limit_range_refuses_are_created_when_it_is_removed(cluster: Cluster, namespace: str) -> None:
-    job = objects.federated_learning_job(namespace, NODES, batch_size="32", pin=True)
+    job = objects.federated_learning_job(namespace, NODES, batch_size="32")
 
     def create(manifest: dict[str, Any]) -> Object:
         made = {**manifest, "metadata": {**manifest["metadata"], "namespace": namespace}}

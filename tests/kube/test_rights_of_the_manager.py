@@ -277,7 +277,7 @@ def test_the_demo_needs_exactly_the_permissions_that_the_manager_is_granted(
     address = f"127.0.0.1:{reserved_port}"
     replicas = Replicas(plane.client, kubeconfig, NAMESPACE, tmp_path, edge=address)
     edge = EdgeNode(address, WAIT)
-    told = demo.Story(plane.client, NAMESPACE, NODES, recorder, replicas, edge, WAIT, True, lambda text: None)
+    told = demo.Story(plane.client, NAMESPACE, NODES, recorder, replicas, edge, WAIT, lambda text: None)
     *steps, last = (step.play for step in demo.STEPS)
     recorder.start()
     replicas.start()

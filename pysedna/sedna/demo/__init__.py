@@ -8,7 +8,7 @@
 from informers.extras import needs_extra
 
 with needs_extra("demo", "the demo"):
-    from pysedna.sedna.demo.errors import DemoError, SetUpFailed, StepFailed
+    from pysedna.sedna.demo.errors import StepFailed
     from pysedna.sedna.demo.run import DemoOptions, run_demo
 
-__all__ = ["DemoError", "DemoOptions", "SetUpFailed", "StepFailed", "run_demo"]
+__all__ = ["DemoOptions", "StepFailed", "run_demo"]

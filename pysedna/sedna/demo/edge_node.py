@@ -1,7 +1,4 @@
-"""`EdgeNode`: one node of the demo, on which a simulated local controller runs. It connects to the active manager.
-
-Real local controllers on a cluster are not affected: they know another address.
-"""
+"""`EdgeNode`: one node of the demo, on which a simulated local controller runs. It connects to the active manager."""
 
 from __future__ import annotations
 

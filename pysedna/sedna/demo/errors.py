@@ -1,18 +1,5 @@
-"""Exceptions of the demo.
-
-DemoError
-├── StepFailed       a check of a step failed
-└── SetUpFailed      the cluster, the custom resources or the namespace could not be prepared
-"""
+"""The error of the demo."""
 
 
-class DemoError(Exception):
-    """Base class of the errors that end the demo early. The message is one line for the user."""
-
-
-class StepFailed(DemoError):
-    """A check failed. The message says what was expected and what was found."""
-
-
-class SetUpFailed(DemoError):
-    """The demo could not start. The message names the server and the reason."""
+class StepFailed(Exception):
+    """A step did not find what it expected. The message says what it waited for or found."""

@@ -35,8 +35,8 @@ def dataset(namespace: str, name: str, node: str, url: str) -> Manifest:
     return _sedna("Dataset", name, namespace, {"url": url, "format": "txt", "nodeName": node})
 
 
-def federated_learning_job(namespace: str, nodes: Sequence[str], *, batch_size: str, pin: bool) -> Manifest:
-    """Return a job with one aggregator and two trainers. `pin`: set node names, for clusters without a scheduler."""
+def federated_learning_job(namespace: str, nodes: Sequence[str], *, batch_size: str) -> Manifest:
+    """Return a job with one aggregator and two trainers."""
     return _sedna(
         "FederatedLearningJob",
         JOB,
@@ -44,7 +44,7 @@ def federated_learning_job(namespace: str, nodes: Sequence[str], *, batch_size: 
         {
             "aggregationWorker": {
                 "model": {"name": "surface-defects-model"},
-                "template": _template("aggregator", {"exit_round": "3"}, nodes[0] if pin else None),
+                "template": _template("aggregator", {"exit_round": "3"}, nodes[0]),
             },
             "trainingWorkers": [
                 {
@@ -52,7 +52,7 @@ def federated_learning_job(namespace: str, nodes: Sequence[str], *, batch_size: 
                     "template": _template(
                         "trainer",
                         {"batch_size": batch_size, "learning_rate": "0.001"},
-                        _trainer_node(nodes, index) if pin else None,
+                        _trainer_node(nodes, index),
                     ),
                 }
                 for index in range(TRAINERS)
@@ -61,7 +61,7 @@ def federated_learning_job(namespace: str, nodes: Sequence[str], *, batch_size: 
     )
 
 
-def joint_inference_service(namespace: str, nodes: Sequence[str], *, parameter: str, pin: bool) -> Manifest:
+def joint_inference_service(namespace: str, nodes: Sequence[str], *, parameter: str) -> Manifest:
     """Return a service with a big model in the cloud and a little one at the edge, which mines hard examples."""
     return _sedna(
         "JointInferenceService",
@@ -70,12 +70,12 @@ def joint_inference_service(namespace: str, nodes: Sequence[str], *, parameter: 
         {
             "cloudWorker": {
                 "model": {"name": "helmet-big-model"},
-                "template": _template("big-model", {"input_shape": "544,544"}, nodes[0] if pin else None),
+                "template": _template("big-model", {"input_shape": "544,544"}, nodes[0]),
             },
             "edgeWorker": {
                 "model": {"name": "helmet-little-model"},
                 "hardExampleMining": {"name": "IBT", "parameters": [{"key": "key1", "value": parameter}]},
-                "template": _template("little-model", {"input_shape": "416,736"}, nodes[-1] if pin else None),
+                "template": _template("little-model", {"input_shape": "416,736"}, nodes[-1]),
             },
         },
     )
@@ -105,13 +105,12 @@ def _sedna(kind: str, name: str, namespace: str, spec: Manifest) -> Manifest:
     }
 
 
-def _template(container: str, env: Mapping[str, str], node: str | None) -> Manifest:
+def _template(container: str, env: Mapping[str, str], node: str) -> Manifest:
     spec: Manifest = {
+        "nodeName": node,
         "terminationGracePeriodSeconds": 5,
         "containers": [
             {"name": container, "image": IMAGE, "env": [{"name": name, "value": value} for name, value in env.items()]}
         ],
     }
-    if node is not None:
-        spec["nodeName"] = node
     return {"spec": spec}

@@ -29,20 +29,10 @@ class Replicas:
     replicas, as that of a Service.
     """
 
-    def __init__(
-        self,
-        client: Client,
-        kubeconfig: Path,
-        namespace: str,
-        directory: Path,
-        *,
-        edge: str,
-        context: str | None = None,
-    ) -> None:
+    def __init__(self, client: Client, kubeconfig: Path, namespace: str, directory: Path, *, edge: str) -> None:
         self._leases = client.resource("coordination.k8s.io/v1", "Lease")
         self._kubeconfig = kubeconfig
         self._edge = edge
-        self._context = context
         self._key = ObjectKey(namespace, LEASE)
         self._servers = {name: Server(name, directory=directory, temporary=False) for name in NAMES}
         self._killed: set[str] = set()
@@ -107,8 +97,6 @@ class Replicas:
             "--edge": self._edge,
             "--local-controller-server": f"http://{self._edge}",
         }
-        if self._context is not None:
-            options["--context"] = self._context
         return [sys.executable, "-m", "pysedna", "manager", "--leader-elect", "--edge-any-client"] + [
             word for pair in options.items() for word in pair
         ]

@@ -50,7 +50,7 @@ class Sites:
 
 @dataclass(frozen=True)
 class Story:
-    """What a step needs to run. `pin`: set node names in the pod templates. `sites`: on process nodes only."""
+    """What a step needs to run. `sites`: on process nodes only."""
 
     client: Client
     namespace: str
@@ -59,7 +59,6 @@ class Story:
     managers: Replicas
     edge: EdgeNode
     timeout: float
-    pin: bool
     note: Callable[[str], None]
     sites: Sites | None = None
 
@@ -94,8 +93,8 @@ def everything_runs(story: Story) -> str:
     manifests = [
         *objects.models(story.namespace),
         *objects.datasets(story.namespace, story.nodes),
-        objects.federated_learning_job(story.namespace, story.nodes, batch_size="32", pin=story.pin),
-        objects.joint_inference_service(story.namespace, story.nodes, parameter="value1", pin=story.pin),
+        objects.federated_learning_job(story.namespace, story.nodes, batch_size="32"),
+        objects.joint_inference_service(story.namespace, story.nodes, parameter="value1"),
     ]
     for manifest in manifests:
         story.resource(manifest["kind"]).create(manifest)
@@ -159,7 +158,7 @@ def specs_are_edited(story: Story) -> str:
     before = {worker: _wait_for_worker(story, worker) for worker in WORKERS}
     edge, cloud = (_wait_for_service_pod(story, labels) for labels in (EDGE_LABELS, CLOUD_LABELS))
     story.note("batch size 32 -> 16, mining parameter value1 -> value2")
-    job = objects.federated_learning_job(story.namespace, story.nodes, batch_size="16", pin=story.pin)
+    job = objects.federated_learning_job(story.namespace, story.nodes, batch_size="16")
     _merge(story, "FederatedLearningJob", JOB, {"spec": {"trainingWorkers": job["spec"]["trainingWorkers"]}})
     mining = {"parameters": [{"key": "key1", "value": "value2"}]}
     _merge(story, "JointInferenceService", SERVICE, {"spec": {"edgeWorker": {"hardExampleMining": mining}}})
@@ -385,8 +384,7 @@ def _check_same_place(story: Story, old: Object, new: Object) -> None:
         was, is_now = environment(old).get(name), environment(new).get(name)
         if was != is_now:
             raise StepFailed(f"{new.name} has {name}={is_now}, but the pod it replaces had {was}")
-    # Where the template names no node, the cluster's scheduler may choose another one.
-    if story.pin and old["spec"].get("nodeName") != new["spec"].get("nodeName"):
+    if old["spec"].get("nodeName") != new["spec"].get("nodeName"):
         raise StepFailed(f"{new.name} moved from {old['spec'].get('nodeName')} to {new['spec'].get('nodeName')}")
 
 

@@ -1,4 +1,4 @@
-"""The managers of the demo run on the cluster that the demo uses, and come back when they exit."""
+"""The managers of the demo come back when they exit."""
 
 from __future__ import annotations
 
@@ -41,16 +41,10 @@ def managers(
 ) -> Iterator[replicas.Replicas]:
     monkeypatch.setattr(replicas, "Server", lambda name, **options: servers[name])
     monkeypatch.setattr(replicas, "RESTART_SECONDS", 0.001)
-    managers = replicas.Replicas(FakeClient(), tmp_path, "demo", tmp_path, edge="127.0.0.1:1", context="other")
+    managers = replicas.Replicas(FakeClient(), tmp_path, "demo", tmp_path, edge="127.0.0.1:1")
     managers.start()
     yield managers
     managers.stop()
-
-
-@pytest.mark.usefixtures("managers")
-def test_the_managers_use_the_context_of_the_demo(servers: dict[str, Server]) -> None:
-    commands = [command for server in servers.values() for command in server.commands]
-    assert [command[command.index("--context") + 1] for command in commands] == ["other", "other"]
 
 
 def test_a_manager_that_exits_is_restarted_and_a_killed_one_only_on_request(

@@ -1,0 +1,67 @@
+"""A demo that is interrupted or killed leaves no process behind."""
+
+import os
+import pty
+import re
+import select
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from pysedna.localcluster.processes.shim.pidfd import pidfd_open
+from tests.support.waiting import eventually
+
+DEMO = [sys.executable, "-m", "pysedna", "demo"]
+
+
+def managers(demo: subprocess.Popen[str]) -> list[int]:
+    """Wait until both managers of the demo run, and return a descriptor for each process."""
+    assert demo.stdout is not None
+    namespace = next(line for line in demo.stdout if "namespace: " in line).split()[-1]
+
+    def both() -> list[int]:
+        listed = subprocess.run(["ps", "-ww", "-eo", "pid,args"], capture_output=True, text=True, check=True).stdout
+        found = [line.split() for line in listed.splitlines() if namespace in line]
+        pids = [int(words[0]) for words in found if words[2:5] == ["-m", "pysedna", "manager"]]
+        return pids if len(pids) == 2 else []
+
+    return [pidfd_open(pid) for pid in eventually(both)]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 130), (signal.SIGKILL, -9)])
+def test_no_manager_outlives_the_demo(number: signal.Signals, code: int, tmp_path: Path) -> None:
+    environment = {**os.environ, "TMPDIR": str(tmp_path)}  # a killed demo cannot remove its files
+    with subprocess.Popen(DEMO, stdout=subprocess.PIPE, text=True, env=environment) as demo:
+        descriptors = managers(demo)
+        assert demo.stdout is not None
+        assert any("deleting pod" in line for line in demo.stdout)
+        demo.send_signal(number)
+        demo.communicate()
+    assert demo.returncode == code
+    for descriptor in descriptors:
+        assert select.select([descriptor], [], [], 30)[0], "a manager goes on"
+        os.close(descriptor)
+
+
+@pytest.mark.slow
+def test_the_demo_redraws_its_picture_in_a_terminal() -> None:
+    ours, theirs = pty.openpty()
+    environment = {**os.environ, "TERM": "xterm-256color", "COLUMNS": "120"}
+    with subprocess.Popen(DEMO, stdin=theirs, stdout=theirs, stderr=theirs, env=environment) as demo:
+        os.close(theirs)
+        seen = b""
+        while b"faults-train-1" not in seen or b"Running" not in seen:
+            seen += os.read(ours, 65536)
+        demo.send_signal(signal.SIGINT)
+        try:
+            while True:
+                seen += os.read(ours, 65536)
+        except OSError:
+            pass  # the other end is closed: the demo has ended
+    os.close(ours)
+    assert re.search(rb"\x1b\[\d*A", seen), "the picture is drawn over"
+    assert demo.returncode == 130
