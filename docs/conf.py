@@ -3,11 +3,14 @@
 Each folder beside this file is a section of the site.
 """
 
-import builtins
 import re
-from importlib import metadata
+import sys
+from importlib import import_module, metadata
+from pathlib import Path
 
-from sphinx.addnodes import pending_xref
+from sphinx.util import logging
+
+sys.path.append(str(Path(__file__).parent))  # for signatures.py
 
 project = "pysedna"
 copyright = "The pysedna developers"
@@ -15,6 +18,7 @@ release = metadata.version("pysedna")
 
 extensions = [
     "myst_parser",
+    "signatures",
     "sphinx.ext.autodoc",
     "sphinx.ext.autosummary",
     "sphinx_click",
@@ -37,15 +41,14 @@ default_role = "py:obj"  # `Name` in a docstring is a link if `Name` is document
 autodoc_default_options = {"members": True}
 autosummary_generate = False
 autodoc_member_order = "bysource"
-autodoc_preserve_defaults = True
-autodoc_typehints_format = "short"
-python_use_unqualified_type_names = True
+autodoc_typehints = "none"  # signatures.py adds them
+add_module_names = False
+toc_object_entries_show_parents = "hide"
 
 
-def errors_are_elsewhere(app, what, name, obj, skip, options):
-    """Leave errors to the page reference/errors, because a package has many of them."""
-    is_error = isinstance(obj, type) and issubclass(obj, Exception)
-    return True if is_error and app.env.docname != "reference/errors" else None
+def skip_tuple_fields(app, what, name, obj, skip, options):
+    """Leave out the fields of named tuples that have only a generated docstring."""
+    return True if str(obj.__doc__).startswith("Alias for field number") else None
 
 
 def separate(found):
@@ -63,16 +66,20 @@ def read_as_written(app, what, name, obj, options, lines):
             return
 
 
-def leave_builtins_unlinked(app, doctree):
-    """Do not link the type `object` or `list` to an attribute of that name."""
-    for reference in doctree.findall(pending_xref):
-        if reference["reftype"] == "class" and hasattr(
-            builtins, reference["reftarget"]
-        ):
-            reference.attributes.pop("refspecific", None)
+def check_public_names(app, env):
+    """Warn about each name that a documented module exports and no page describes."""
+    python = env.domains["py"]
+    for module in map(import_module, python.modules):
+        for name in getattr(module, "__all__", ()):
+            # A class may be on another page, as all errors are.
+            home = getattr(getattr(module, name), "__module__", None)
+            names = [f"{module.__name__}.{name}", f"{home}.{name}"]
+            if python.objects.keys().isdisjoint(names):
+                logger = logging.getLogger(__name__)
+                logger.warning("%s is public, but not in docs/reference", names[0])
 
 
 def setup(app):
-    app.connect("doctree-read", leave_builtins_unlinked)
-    app.connect("autodoc-skip-member", errors_are_elsewhere)
+    app.connect("autodoc-skip-member", skip_tuple_fields)
     app.connect("autodoc-process-docstring", read_as_written)
+    app.connect("env-check-consistency", check_public_names)
