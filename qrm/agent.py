@@ -19,9 +19,6 @@ from qrm.reports import KillKind, Reports
 from workqueue import ShutDown, WorkQueue
 from workqueue.clock import Clock, MonotonicClock
 
-__all__ = ["Agent", "AgentStatus", "Backend", "KillSource", "StartSource", "Tracker"]
-
-
 PODS = "pods"
 """The name of the pod source among the problems."""
 

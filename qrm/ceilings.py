@@ -13,8 +13,6 @@ from typing import Self
 
 from qrm.qos import LAST, QoSLevel
 
-__all__ = ["DEFAULT_CEILINGS", "MIRROR_KEY", "Ceilings"]
-
 MIRROR_KEY = "kubernetes.io/config.mirror"
 """The annotation of a static pod's mirror pod. It cannot be added later, and a kubelet never starts such a pod."""
 

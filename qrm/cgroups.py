@@ -17,19 +17,6 @@ from typing import NamedTuple
 from qrm.errors import QrmError
 from qrm.pods import Pod
 
-__all__ = [
-    "CgroupFinder",
-    "Hierarchies",
-    "check_found",
-    "children",
-    "container_cgroups",
-    "hierarchies",
-    "is_oom_group",
-    "pod_uid",
-    "processes",
-    "walk",
-]
-
 _CONTAINER = re.compile(r"(?:(?P<kind>[a-z-]+)[-:])?(?P<id>[0-9a-f]{64})(?:\.scope)?")
 _POD = re.compile(r"(?:[a-z-]+-)?pod(?P<uid>[0-9a-f]{8}(?:[-_]?[0-9a-f]{4}){3}[-_]?[0-9a-f]{12})(?:\.slice)?")
 

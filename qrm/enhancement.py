@@ -12,8 +12,6 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from typing import Any, TypeAlias
 
-__all__ = ["Handler", "HandlerRegistry", "Phase"]
-
 _log = logging.getLogger(__name__)
 
 Handler: TypeAlias = Callable[[Any, Any, Any], object]

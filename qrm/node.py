@@ -28,7 +28,6 @@ from qrm.reports import Record, Reports
 if TYPE_CHECKING:
     from qrm.plugin import MemoryPlugin
 
-__all__ = ["BACKENDS", "Node", "NodeConfig", "cgroup_hierarchies"]
 
 _log = logging.getLogger(__name__)
 

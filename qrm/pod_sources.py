@@ -15,8 +15,6 @@ from qrm.eviction.ranking import PodInfo
 from qrm.pods import Pod
 from qrm.trimmed_pods import TrimmedPods
 
-__all__ = ["ApiPods", "FilePods", "PodSource"]
-
 _PAGE_SIZE = 20
 """A page of whole pods has to fit into the agent's memory, even if they are as large as the API server allows."""
 

@@ -9,8 +9,6 @@ from typing import Any, Self
 from qrm.ceilings import DEFAULT_CEILINGS, MIRROR_KEY, Ceilings
 from qrm.qos import LAST, priority_of
 
-__all__ = ["Pod", "STATUS_KEYS"]
-
 STATUS_KEYS = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
 """The fields of a pod's status that list its containers."""
 

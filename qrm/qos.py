@@ -14,20 +14,6 @@ from typing import Any, Self
 
 from qrm.errors import InvalidOomPriority
 
-__all__ = [
-    "ENHANCEMENT_KEY",
-    "IGNORED",
-    "LAST",
-    "LEVEL_KEY",
-    "MAX_ENHANCEMENT_LENGTH",
-    "PRIORITY_KEY",
-    "OomPriority",
-    "QoSLevel",
-    "memory_enhancement",
-    "priority_of",
-    "qos_level",
-]
-
 LEVEL_KEY = "katalyst.kubewharf.io/qos_level"
 ENHANCEMENT_KEY = "katalyst.kubewharf.io/memory_enhancement"
 PRIORITY_KEY = "oom_priority"

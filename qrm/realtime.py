@@ -20,8 +20,6 @@ from pathlib import Path
 
 from qrm.errors import QrmError
 
-__all__ = ["RealtimeBudget", "enter_realtime", "normal_priority"]
-
 _MCL_CURRENT, _MCL_FUTURE, _MCL_ONFAULT = 1, 2, 4
 _SCHED_RR, _SCHED_BATCH = 2, 3
 _log = logging.getLogger(__name__)

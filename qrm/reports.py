@@ -13,8 +13,6 @@ from qrm.oom.order import Container
 from qrm.oom.verdict import Verdict, judge
 from qrm.pods import Pod
 
-__all__ = ["KillKind", "Record", "Reports"]
-
 _log = logging.getLogger(__name__)
 
 _REMEMBERED = 100

@@ -18,8 +18,6 @@ from qrm.eviction.ranking import memory_request
 from qrm.pods import STATUS_KEYS
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY, MAX_ENHANCEMENT_LENGTH
 
-__all__ = ["TrimmedPods", "trim"]
-
 _TEXT_LENGTH = 100
 """Enough for a QoS level, a UID, or the start of a message."""
 

@@ -11,8 +11,6 @@ from typing import Generic, NamedTuple, TypeVar
 
 from leaderelection.config import Config
 
-__all__ = ["EFFECTS", "Entry", "Move", "Run", "Span", "number"]
-
 T = TypeVar("T")
 
 EFFECTS = {

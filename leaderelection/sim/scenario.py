@@ -10,8 +10,6 @@ from typing import Literal
 from leaderelection.sim.simulation import SimConfig, Simulation
 from leaderelection.sim.timeline import page
 
-__all__ = ["Fault", "Scenario"]
-
 
 @dataclass(frozen=True)
 class Fault:

@@ -19,8 +19,6 @@ from leaderelection.errors import ElectionConfigError
 from leaderelection.sim.run import Entry
 from leaderelection.sim.timeline import Timeline
 
-__all__ = ["SimConfig", "Simulation"]
-
 
 @dataclass(frozen=True)
 class SimConfig(Config):

@@ -13,8 +13,6 @@ from typing import NamedTuple
 from leaderelection.sim.run import Run, Span, number
 from leaderelection.sim.text import STATES
 
-__all__ = ["REASONS", "STYLE", "svg"]
-
 _WIDTH = 720
 _LETTER = 6.4
 """The average width of a letter in pixels."""

@@ -6,8 +6,6 @@ import math
 
 from leaderelection.sim.run import Run
 
-__all__ = ["STATES", "text"]
-
 _WIDTH = 60
 
 STATES = {

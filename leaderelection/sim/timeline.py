@@ -15,8 +15,6 @@ from leaderelection.sim.run import EFFECTS, Run
 from leaderelection.sim.svg import REASONS, STYLE, svg
 from leaderelection.sim.text import STATES, text
 
-__all__ = ["Timeline", "page"]
-
 
 class Timeline(Run):
     """A recorded simulation, and its drawings."""

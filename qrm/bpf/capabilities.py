@@ -16,8 +16,6 @@ from qrm.bpf.kills import KillObserver
 from qrm.bpf.maps import HashMap
 from qrm.errors import BpfError
 
-__all__ = ["Capabilities", "Capability", "probe"]
-
 _CAP_SYS_RESOURCE = 24
 
 

@@ -21,8 +21,6 @@ from qrm.bpf.maps import HashMap
 from qrm.bpf.objects import BpfObject, programs_using
 from qrm.errors import BpfError
 
-__all__ = ["CONSTANTS", "HOOK", "MAP", "attach_evaluator", "attach_policy", "load_evaluator", "users"]
-
 HOOK = "bpf_oom_evaluate_task"
 MAP = "oom_priority"
 """The name of the map of priorities in an object file."""

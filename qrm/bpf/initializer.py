@@ -21,17 +21,6 @@ from qrm.bpf.evaluator import attach_evaluator, attach_policy
 from qrm.bpf.maps import HashMap
 from qrm.errors import BpfError
 
-__all__ = [
-    "DEFAULT_PATH",
-    "InitFunction",
-    "InitRegistry",
-    "MapConfig",
-    "MapInitializer",
-    "MapStatus",
-    "reuse_or_create",
-    "register_init",
-]
-
 _log = logging.getLogger(__name__)
 
 DEFAULT_PATH = "/sys/fs/bpf/oom_priority"

@@ -20,8 +20,6 @@ from typing import Self
 from qrm.bpf.objects import BpfObject
 from qrm.errors import BpfError
 
-__all__ = ["Kill", "KillLog", "KillObserver"]
-
 _HOST_PID_NAMESPACE = 0xEFFFFFFC
 """Its inode, which is the same on every machine."""
 

@@ -15,8 +15,6 @@ from typing import Any
 
 from qrm.errors import BpfError
 
-__all__ = ["ENOTSUPP", "ON_RECORD", "call", "library", "read_info"]
-
 ENOTSUPP = 524
 """An errno of the kernel that libc does not know: this type of map has no such command."""
 

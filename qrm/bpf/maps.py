@@ -20,8 +20,6 @@ from typing import Any, NamedTuple, Self
 from qrm.bpf.libbpf import ENOTSUPP, call, read_info
 from qrm.errors import BpfError
 
-__all__ = ["HashMap"]
-
 
 class _Integer(NamedTuple):
     """A type of keys or values."""

@@ -17,8 +17,6 @@ from qrm.bpf.libbpf import ON_RECORD, call, library, read_info
 from qrm.bpf.maps import HashMap
 from qrm.errors import BpfError
 
-__all__ = ["BpfObject", "RingBuffer", "programs_using"]
-
 _LOAD = {errno.EPERM: "this needs CAP_BPF and CAP_PERFMON, and a kernel that is not locked down"}
 
 

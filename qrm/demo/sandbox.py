@@ -20,8 +20,6 @@ from qrm.errors import QrmError
 from qrm.pods import Pod
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY, PRIORITY_KEY, QoSLevel
 
-__all__ = ["MIB", "Sandbox", "annotations_for"]
-
 MIB = 1 << 20
 _INTERPRETER = 8
 """MiB that Python itself uses."""

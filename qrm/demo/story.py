@@ -14,8 +14,6 @@ from qrm.demo.view import Row, View, live, plain
 from qrm.errors import QrmError
 from qrm.oom.score_adj import ScoreAdjuster
 
-__all__ = ["run"]
-
 _LIMIT = 200
 _SHOP, _SHOP_NEEDS = "web shop", 142
 _MARGIN = 4

@@ -13,8 +13,6 @@ from rich.panel import Panel
 from rich.table import Table
 from rich.text import Text
 
-__all__ = ["Row", "View", "live", "plain"]
-
 _CELL = 5
 """MiB per character of a bar."""
 _EIGHTHS = " ▏▎▍▌▋▊▉"

@@ -8,8 +8,6 @@ from qrm.eviction.policy import EvictionPolicy, Hold
 from qrm.eviction.ranking import PodInfo, kubelet_order, spared
 from qrm.oom.explain import table
 
-__all__ = ["explain_evictions"]
-
 
 def explain_evictions(pods: Iterable[PodInfo], *, evict_below: int | None = None) -> str:
     """Return the kubelet's order as a text for people.

@@ -22,8 +22,6 @@ from qrm.pods import Pod
 from qrm.reports import Record
 from workqueue.clock import Clock, MonotonicClock
 
-__all__ = ["EvictionKind", "EvictionManager", "POLL_SECONDS"]
-
 POLL_SECONDS = 1.0
 """The time between two measurements. The kubelet measures every 10 s."""
 

@@ -17,8 +17,6 @@ from qrm.cgroups import CgroupFinder, children
 from qrm.errors import QrmError
 from qrm.eviction.ranking import PodInfo
 
-__all__ = ["Memory", "MemoryMeter"]
-
 
 class Memory(NamedTuple):
     """The memory that pods can use, in bytes."""

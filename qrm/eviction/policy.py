@@ -15,8 +15,6 @@ from dataclasses import dataclass
 from qrm.eviction.ranking import PodInfo, kubelet_order
 from qrm.qos import IGNORED
 
-__all__ = ["EvictionPolicy", "GRACE_SECONDS", "Hold", "MAX_EVICTIONS", "RETRY_SECONDS", "WINDOW_SECONDS"]
-
 GRACE_SECONDS = 10
 """The longest grace period of an evicted pod, which may go on allocating. The kubelet would give it next to none."""
 

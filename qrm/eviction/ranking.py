@@ -15,8 +15,6 @@ from qrm.ceilings import MIRROR_KEY
 from qrm.pods import STATUS_KEYS, Pod
 from qrm.qos import IGNORED
 
-__all__ = ["PodInfo", "evicted_for_memory", "kubelet_order", "memory_request", "spared"]
-
 _CRITICAL = 2_000_000_000  # the value of system-cluster-critical
 _EMPTY = 1 << 20  # a cgroup with only a pause container, or with no process, uses less
 

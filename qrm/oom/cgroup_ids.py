@@ -11,8 +11,6 @@ from qrm.cgroups import CgroupFinder, pod_uid, processes, walk
 from qrm.oom.running import score_adjs
 from qrm.pods import Pod
 
-__all__ = ["CgroupIds", "PodCgroups"]
-
 _ROOT_INODE = 1
 """The inode of a hierarchy's root. A process in a cgroup namespace sees another cgroup as the root."""
 

@@ -8,8 +8,6 @@ from dataclasses import dataclass
 from qrm.pods import Pod
 from qrm.qos import IGNORED
 
-__all__ = ["Diff", "desired_entries", "diff"]
-
 
 def desired_entries(pods: Iterable[Pod], resolver: Callable[[str], int | None]) -> dict[int, int]:
     """Return the entries that the map should have, as {cgroup ID: priority}. Ignored pods have none.

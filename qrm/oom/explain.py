@@ -11,8 +11,6 @@ from qrm.oom.order import EXEMPT, Container, kubelet_score_adj, points
 from qrm.pods import Pod
 from qrm.qos import LAST
 
-__all__ = ["estimate_containers", "explain", "table"]
-
 
 def explain(containers: Iterable[Container], total: int) -> str:
     """Return the order in which the kernel would kill `containers`, as a text for people.

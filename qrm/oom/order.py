@@ -18,18 +18,6 @@ from dataclasses import dataclass, field
 
 from qrm.qos import IGNORED, LAST
 
-__all__ = [
-    "Container",
-    "EXEMPT",
-    "GUARANTEED",
-    "HIGHEST",
-    "adjustments",
-    "kubelet_score_adj",
-    "next_victims",
-    "points",
-    "process_adjustments",
-]
-
 EXEMPT = -1000
 """The `oom_score_adj` of processes that the kernel never kills."""
 

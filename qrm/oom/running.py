@@ -17,22 +17,6 @@ from qrm.errors import QrmError
 from qrm.oom.order import EXEMPT, GUARANTEED, HIGHEST, Container
 from qrm.pods import Pod
 
-__all__ = [
-    "ContainerTracker",
-    "NATIVE",
-    "is_init",
-    "is_killed",
-    "machine_memory",
-    "measure_memory",
-    "namespace_ids",
-    "native_values",
-    "running_containers",
-    "score_adjs",
-    "start_time",
-    "stored_natives",
-    "uptime",
-]
-
 NATIVE = "user.qrm.oom_score_adj"
 """The extended attribute of a container's cgroup that says how to undo the changes: {present value: native value}, as
 JSON.

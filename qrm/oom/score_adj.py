@@ -24,8 +24,6 @@ from qrm.oom.running import (
 )
 from qrm.pods import Pod
 
-__all__ = ["ScoreAdjuster"]
-
 logger = logging.getLogger(__name__)
 
 _PASSES = 5

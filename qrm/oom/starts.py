@@ -25,8 +25,6 @@ from qrm.oom.order import EXEMPT, GUARANTEED
 from qrm.oom.running import namespace_ids, score_adjs
 from qrm.pods import Pod
 
-__all__ = ["StartWatcher"]
-
 _POLL_SECONDS = 0.01
 _START_TIMEOUT_SECONDS = 30.0
 """A container that has not started after this time is left to the status of its pod."""

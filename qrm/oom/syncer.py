@@ -13,8 +13,6 @@ from qrm.oom.cgroup_ids import PodCgroups
 from qrm.oom.desired import desired_entries, diff
 from qrm.pods import Pod
 
-__all__ = ["Cgroups", "Maps", "PriorityMap", "Syncer"]
-
 _NAMED = 5
 """How many pods an error names."""
 

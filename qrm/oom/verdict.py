@@ -13,8 +13,6 @@ from qrm.qos import IGNORED
 if TYPE_CHECKING:
     from qrm.bpf.kills import Kill
 
-__all__ = ["Verdict", "judge"]
-
 
 @dataclass(frozen=True, slots=True)
 class Verdict:

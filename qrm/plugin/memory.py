@@ -15,8 +15,6 @@ from qrm.errors import InvalidRequest, NotEnoughMemory
 from qrm.plugin.placement import Placement
 from qrm.plugin.topology import NumaNode
 
-__all__ = ["Allocation", "Hint", "NodeMemory", "Pods", "Request"]
-
 # Enough for 12 NUMA nodes. On larger machines, the largest sets are not tried.
 _MOST_SETS = 2**13
 

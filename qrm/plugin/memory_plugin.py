@@ -25,8 +25,6 @@ from qrm.plugin.state_file import StateFile
 from qrm.plugin.topology import NumaNode, read_topology
 from qrm.pods import Pod
 
-__all__ = ["MemoryPlugin"]
-
 _log = logging.getLogger(__name__)
 
 RESOURCE = "memory"

@@ -15,8 +15,6 @@ from qrm.plugin.memory import Allocation, NodeMemory, Request
 from qrm.plugin.placement import Placement, placement_of
 from qrm.plugin.protocol import resourceplugin_pb2 as pb
 
-__all__ = ["AGGREGATED_KEY", "allocatable", "allocation_info", "answer", "cpuset", "memory_request", "topology_aware"]
-
 AGGREGATED_KEY = "pod.kubernetes.io/pod-aggregated-requests"
 """The annotation with what all containers of a pod request together. The main container is given all of it."""
 

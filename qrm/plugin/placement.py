@@ -10,8 +10,6 @@ from typing import Any
 from qrm.errors import InvalidRequest
 from qrm.qos import ENHANCEMENT_KEY, LAST, QoSLevel, memory_enhancement, qos_level
 
-__all__ = ["Placement", "placement_of"]
-
 
 class Placement(enum.Enum):
     """Which NUMA nodes a container may use."""

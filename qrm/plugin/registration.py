@@ -14,8 +14,6 @@ from typing import NamedTuple, Self
 
 from workqueue.rate_limiters import exponential_delay
 
-__all__ = ["FileId", "Registration", "Step"]
-
 FIRST_DELAY, LONGEST_DELAY = 1.0, 60.0  # before the next attempt, doubled after each failure
 _LONGEST_ERROR = 500  # characters; part of it comes from the manager
 

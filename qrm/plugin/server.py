@@ -18,8 +18,6 @@ from qrm.plugin.protocol import resourceplugin_pb2 as pb
 from qrm.plugin.registration import FileId, Registration, Step
 from qrm.plugin.service import Client, service_handler
 
-__all__ = ["PluginServer", "PluginStatus"]
-
 _log = logging.getLogger(__name__)
 
 VERSION = "v1alpha1"

@@ -14,8 +14,6 @@ from google.protobuf.message_factory import GetMessageClass
 
 from qrm.errors import InvalidOomPriority, InvalidRequest, NotAllocated, NotEnoughMemory, QrmError
 
-__all__ = ["Client", "service_handler"]
-
 _log = logging.getLogger(__name__)
 
 _CODES: dict[type[Exception], grpc.StatusCode] = {

@@ -16,8 +16,6 @@ from informers.private_files import make_trusted_directory, trusted_path
 from qrm.errors import QrmError
 from qrm.plugin.memory import Allocation, Pods
 
-__all__ = ["StateFile"]
-
 _log = logging.getLogger(__name__)
 _decoder = msgspec.json.Decoder(dict[str, dict[str, Allocation]])
 

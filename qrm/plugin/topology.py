@@ -7,8 +7,6 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
-__all__ = ["NumaNode", "read_topology"]
-
 
 @dataclass(frozen=True, slots=True)
 class NumaNode:

@@ -8,8 +8,6 @@ from typing import Any
 
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY
 
-__all__ = ["NAME", "PATH", "manifests"]
-
 PATH = "/validate--v1-pod"
 """Where the API server finds the webhook."""
 

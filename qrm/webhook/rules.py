@@ -10,8 +10,6 @@ from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
 from qrm.errors import InvalidOomPriority
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY, PRIORITY_KEY, OomPriority, memory_enhancement, priority_of
 
-__all__ = ["Decision", "Rules"]
-
 _KNOWN = (PRIORITY_KEY, "numa_binding", "numa_exclusive", "rss_overuse_threshold")
 _FIELD = "metadata.annotations"
 _MAX_ANNOTATION = 256 << 10  # the API server allows no more for all annotations of an object together

@@ -6,8 +6,6 @@ from informers.objects.views import Json
 from pysedna.apiserver.store.failures import FieldError, conflict, invalid
 from pysedna.apiserver.store.types import ResourceType, Stored
 
-__all__ = ["bind_pod"]
-
 
 def bind_pod(resource: ResourceType, pod: Stored, binding: Json, now: float) -> Json:
     """Return the pod with the node from a Binding. Raises ConflictError if it already has one or is being deleted."""

@@ -8,8 +8,6 @@ from dataclasses import dataclass
 from pysedna.apiserver.store.types import ResourceType
 from pysedna.kinds import TRAITS, plural_of
 
-__all__ = ["BUILT_IN", "BuiltIn", "split_api_version"]
-
 
 @dataclass(frozen=True, slots=True)
 class BuiltIn:

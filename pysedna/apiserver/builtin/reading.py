@@ -21,8 +21,6 @@ from pysedna.apiserver.builtin.types import fields, type_of
 from pysedna.apiserver.store.failures import quote
 from pysedna.apiserver.store.types import ResourceType
 
-__all__ = ["empty", "read"]
-
 Reader = Callable[[Any, "Place"], Any]
 _METADATA = "meta.v1.ObjectMeta"
 _MANAGED_FIELDS = "[]meta.v1.ManagedFieldsEntry"

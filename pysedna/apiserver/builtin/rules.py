@@ -14,8 +14,6 @@ from pysedna.apiserver.store.naming import metadata_problems
 from pysedna.apiserver.store.store import Store
 from pysedna.apiserver.store.types import Hooks, ResourceType
 
-__all__ = ["hooks"]
-
 
 def hooks(resource: ResourceType, store: Store) -> Hooks:
     """Return the hooks of a kind, for objects that have their defaults.

@@ -11,8 +11,6 @@ from pysedna.apiserver.builtin.reading import empty
 from pysedna.apiserver.builtin.types import Field, fields, is_atomic, type_of
 from pysedna.apiserver.store.types import ResourceType
 
-__all__ = ["lazy_schema", "schema_of"]
-
 _METADATA = "meta.v1.ObjectMeta"
 _LIST, _MAP = "[]", "map[string]"
 _ANYTHING = {"meta.v1.FieldsV1": ANY, "runtime.RawExtension": ANY} | {

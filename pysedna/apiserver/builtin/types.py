@@ -15,8 +15,6 @@ from typing import Any
 
 import msgspec
 
-__all__ = ["Field", "fields", "is_atomic", "type_of"]
-
 
 @dataclass(frozen=True, slots=True)
 class Field:

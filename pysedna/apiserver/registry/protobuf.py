@@ -17,8 +17,6 @@ from informers.objects.views import Json
 from pysedna.apiserver import documents
 from pysedna.apiserver.builtin.types import Field, fields, type_of
 
-__all__ = ["MEDIA_TYPE", "ProtobufError", "decode"]
-
 MEDIA_TYPE = "application/vnd.kubernetes.protobuf"
 _MAGIC = b"k8s\0"
 _LIST, _MAP = "[]", "map[string]"
