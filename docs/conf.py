@@ -3,6 +3,7 @@
 Each folder beside this file is a section of the site.
 """
 
+import enum
 import re
 import sys
 from importlib import import_module, metadata
@@ -31,6 +32,7 @@ highlight_language = "none"  # of blocks that do not name one, such as commands
 html_theme = "furo"
 html_title = "pysedna"
 html_copy_source = False
+html_static_path = html_css_files = ["signatures.css"]
 
 smartquotes = False  # it would turn the -- of options into a dash
 myst_heading_anchors = 3  # the anchors that web views of repositories have, too
@@ -46,9 +48,18 @@ add_module_names = False
 toc_object_entries_show_parents = "hide"
 
 
-def skip_tuple_fields(app, what, name, obj, skip, options):
-    """Leave out the fields of named tuples that have only a generated docstring."""
+def skip_member(app, what, name, obj, skip, options):
+    """Show all values of an enum, but no docstring that a named tuple has generated."""
+    if isinstance(obj, enum.Enum):
+        return False
     return True if str(obj.__doc__).startswith("Alias for field number") else None
+
+
+def public_bases(app, name, obj, options, bases):
+    """Replace a private base class of an error with its own base."""
+    for index, base in enumerate(bases):
+        if issubclass(obj, Exception) and base.__name__.startswith("_"):
+            bases[index] = base.__base__
 
 
 def separate(found):
@@ -80,6 +91,7 @@ def check_public_names(app, env):
 
 
 def setup(app):
-    app.connect("autodoc-skip-member", skip_tuple_fields)
+    app.connect("autodoc-skip-member", skip_member)
+    app.connect("autodoc-process-bases", public_bases)
     app.connect("autodoc-process-docstring", read_as_written)
     app.connect("env-check-consistency", check_public_names)

@@ -150,7 +150,7 @@ def default_text(module, default):
             return "..."
         case ast.Name(name) if name.isupper():  # a constant that the reader cannot see
             value = repr(getattr(sys.modules[module], name))
-            is_readable = len(value) <= LINE_LENGTH / 2 and not value.startswith("<")
+            is_readable = len(value) < LINE_LENGTH and not value.startswith("<")
             return value if is_readable else "..."
         case ast.Call(ast.Name("field") | ast.Attribute(attr="field")):
             given = {keyword.arg: keyword.value for keyword in default.keywords}
@@ -217,7 +217,8 @@ def function_parameters(function):
 def class_parameters(cls):
     if issubclass(cls, enum.Enum) or getattr(cls, "_is_protocol", False):
         return
-    for base in cls.__mro__:
+    # Twenty errors would repeat the constructor of ApiError.
+    for base in [cls] if issubclass(cls, BaseException) else cls.__mro__:
         if is_ours(base.__module__) and definition(source_of(base), "__init__"):
             yield from function_parameters(base.__init__)
             return

@@ -2,7 +2,7 @@
 
 WorkQueueError
 ├── ShutDown         the queue was shut down and has no ready items left (get, get_batch)
-├── GetTimeout          no item became ready in time (also the builtin TimeoutError)
+├── GetTimeout       no item became ready in time (also the builtin TimeoutError)
 ├── NotProcessing    `done` was called for an item that is not being processed (also ValueError)
 ├── UnhashableItem   the item is not hashable (also TypeError)
 └── UnknownItem      the item is neither queued nor being processed (also KeyError)
