@@ -71,7 +71,7 @@ def read_as_written(app, what, name, obj, options, lines):
     """Accept what reStructuredText does not: `Object`s, and trees of exceptions."""
     lines[:] = [re.sub(r"(`[^`]+`)(\w?)", separate, line) for line in lines]
     for number, line in enumerate(lines):
-        if line.startswith(("├", "└")):
+        if line.lstrip().startswith(("├", "└")):
             start, end = number - 1, lines.index("", number)
             lines[start:end] = ["::", "", *(f"   {line}" for line in lines[start:end])]
             return
