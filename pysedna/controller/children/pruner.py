@@ -21,6 +21,7 @@ from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.caches import get_live
 
 _NOT_DESIRED, _OWNER_DELETED = "it is no longer desired", "its owner is being deleted"
+_OPTED_OUT = "its owner has opted out"
 
 
 class Pruner:
@@ -33,6 +34,8 @@ class Pruner:
         """A child that has to be gone before the others are deleted."""
         self.policy: Policy | None = None
         """How the owner was deleted. None if it was not, or if `find_policy` has not found out."""
+        self.has_pruned_all = False
+        """Whether `finalize` has pruned the children of an owner that has opted out."""
         self._engine, self._writer, self._attempt = engine, writer, attempt
 
     def prune(
@@ -115,7 +118,8 @@ class Pruner:
         children = [*stored.values()]
         self._update_references(children)
         if not owner.is_deleted:
-            self._delete(retention.prunable(owner, children, ())[0], children, "its owner has opted out")
+            self._delete(retention.prunable(owner, children, ())[0], children, _OPTED_OUT)
+            self.has_pruned_all = True
             return
         to_delete = retention.to_finalize(owner, children)
         if self.policy is None and (kept := sorted(child.id for child in to_delete if self.is_orphaned(child))):
@@ -135,6 +139,9 @@ class Pruner:
         """Delete the children that were created after their owner was finalized, by a write that had timed out."""
         owner = self._writer.owner
         stored = self._engine.kinds.stored(owner)
+        if not owner.is_deleted:
+            self._delete(retention.prunable(owner, stored, ())[0], stored, _OPTED_OUT)
+            return
         late = [
             child
             for child in retention.to_finalize(owner, stored)

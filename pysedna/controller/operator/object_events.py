@@ -55,7 +55,7 @@ class ObjectEvents:
             self._delays.pop(obj.key, None)
         elif obj.deletion_timestamp is not None:
             self.deletions[obj.uid] = propagation.of_event(event) or self.deletions.get(obj.uid)
-            if event.reason is Reason.INITIAL and self._spec.finalize is not None and self._spec.is_managed(obj):
+            if event.reason is Reason.INITIAL and self._spec.finalize is not None:
                 self._warn_of_other_finalizers(obj)
 
     def should_reconcile(self, event: Event) -> bool:
@@ -63,9 +63,13 @@ class ObjectEvents:
         old, new = event.old, event.new
         if new is None:
             return True  # whatever the user's predicates say: the reconcile drops the object's record
-        if self._spec.is_finalizing(new) and (old is None or not self._spec.is_finalizing(old)):
-            return True  # if a predicate hid this event, our finalizer would stay forever
-        if pause_changed(event) or (old is not None and self._spec.is_managed(old) != self._spec.is_managed(new)):
+        try:
+            if self._spec.is_finalizing(new) and (old is None or not self._spec.is_finalizing(old)):
+                return True  # if a predicate hid this event, our finalizer would stay forever
+            opts_in_or_out = old is not None and self._spec.is_managed(old) != self._spec.is_managed(new)
+        except Exception:  # noqa: BLE001 - `manages` may fail only for the old state; otherwise the reconcile reports it
+            return True
+        if pause_changed(event) or opts_in_or_out:
             # Predicates that filter updates must not hide this one. Those that exclude the whole object still count.
             added = Event(EventType.ADD, None, new, event.reason)
             return new.key in self._reconciled or all(predicate(added) for predicate in self._predicates)
@@ -92,7 +96,7 @@ class ObjectEvents:
 
     def _warn_of_other_finalizers(self, obj: Object) -> None:
         others = [name for name in obj.finalizers if name not in (ORPHAN, FOREGROUND)]
-        if others and self._spec.finalizers.isdisjoint(others):
+        if others and self._spec.finalizers.isdisjoint(others) and self._spec.is_managed(obj):
             _log.warning(
                 "%s %s is being deleted, and waits for the finalizer %s. If that is from an earlier operator, pass it "
                 "to manager.reconciler as former_finalizers, so that finalize is called in place of its cleanup",

@@ -13,7 +13,7 @@ from dataclasses import replace
 
 from cachetools import TTLCache
 
-from informers import Object, ObjectKey
+from informers import FieldSelector, Object, ObjectKey
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.owned import OwnedKinds
 from pysedna.controller.children.pause import is_paused
@@ -59,11 +59,12 @@ class ObjectReconciler:
         verdicts: Verdicts,
     ) -> None:
         self.spec, self.owns = spec, spec.owns
-        if spec.needs_finalizer and own.labels:
+        changing_fields = FieldSelector.of(own.fields).fields - {"metadata.name", "metadata.namespace"}
+        if spec.needs_finalizer and (own.labels or changing_fields):
             _log.warning(
-                "%s: an object that stops matching cache=CacheOptions(labels=%r) keeps its finalizer, so its deletion "
-                "hangs. To let objects opt in and out, check the label in manages= instead",
-                *(spec.name, str(own.labels)),
+                "%s: an object that stops matching the selector %r of cache= keeps its finalizer, so its deletion "
+                "hangs. To let objects opt in and out, use manages= instead",
+                *(spec.name, str(own.labels or own.fields)),
             )
         self._cache = cache_of(own)
         self._paused_index = f"{_PAUSED}-{spec.name}"
@@ -80,7 +81,7 @@ class ObjectReconciler:
         self._clock = clock
         self._lock = threading.Lock()
         # Owners that we finalized after the creation of a child had timed out. That child may still appear, and without
-        # an owner reference only we can delete it.
+        # an owner reference only we can delete it. The same goes for any late child of an owner that has opted out.
         self._awaiting: TTLCache[ObjectKey, Object] = TTLCache(math.inf, _LATE_SECONDS, clock.now)
 
     def attach(self, controller: Controller) -> None:
@@ -94,7 +95,9 @@ class ObjectReconciler:
 
     def count_paused(self, is_ours: KeyFilter) -> int:
         """Return how many of this replica's objects are paused. Thread-safe."""
-        return sum(is_ours(obj.key) for obj in self._cache.by_index(self._paused_index, _PAUSED))
+        paused = self._cache.by_index(self._paused_index, _PAUSED)
+        # Only managed objects have a record. Calling `manages` here would let one object fail the whole scrape.
+        return sum(is_ours(obj.key) for obj in paused if self.spec.manages is None or obj.key in self._records)
 
     def drop(self, is_leaving: KeyFilter) -> list[ObjectKey]:
         """See `Stateful`. What events prove about a deletion is kept: every replica sees the events of all objects."""
@@ -142,12 +145,14 @@ class ObjectReconciler:
         """Return the object. One that is not managed counts as gone, unless we still have to clean up after it."""
         cache = self._cache
         obj = self._if_ours(cache.informer.lister.get(key))
-        if obj is not None and cache.options.is_partial:
-            obj = get_live(attempt.client.resource(cache.kind), key)  # the function expects all of it
+        # The function expects the whole object. And unlike a deletion, an opt-out may have been undone since.
+        has_opted_out = obj is not None and obj.deletion_timestamp is None and self.spec.is_finalizing(obj)
+        if has_opted_out or (obj is not None and cache.options.is_partial):
+            obj = get_live(attempt.client.resource(cache.kind), key)
         return self._if_ours(obj)
 
     def _if_ours(self, obj: Object | None) -> Object | None:
-        return obj if obj is not None and (self.spec.is_managed(obj) or self.spec.is_finalizing(obj)) else None
+        return obj if obj is not None and (self.spec.is_finalizing(obj) or self.spec.is_managed(obj)) else None
 
     def _forget_unless(self, key: ObjectKey, current: Object | None) -> None:
         """Drop all that is remembered for `key`, unless it is about `current`."""
@@ -162,7 +167,7 @@ class ObjectReconciler:
             return run.finalize(self._events.deletions.get(obj.uid))
         # Do this after an error too: the request that removes the finalizer may have timed out but succeeded.
         finally:
-            if record.unanswered and run.pruner.policy == "Cascade":
+            if run.pruner.has_pruned_all or (record.unanswered and run.pruner.policy == "Cascade"):
                 with self._lock:
                     self._awaiting[obj.key] = obj
 
@@ -175,5 +180,7 @@ class ObjectReconciler:
         with self._lock:
             self._awaiting.expire()
             owner = self._awaiting.get(key)
+            if owner is not None and current is not None and owner.deletion_timestamp is None:
+                del self._awaiting[key]  # it has opted in again, or its cleanup is about to be repeated
         if owner is not None and (current is None or current.uid != owner.uid):
             ChildSet(self._shared.engine, owner, Record(owner, self._clock), attempt).pruner.delete_late_children()

@@ -124,6 +124,10 @@ class Run:
         if any(outcome.waiting for outcome in outcomes) and (unready := first_unready(outcomes)):
             self._write_status(status.not_ready(*unready))  # a later stage has yet to be applied
             return self._with_delays(None)
+        # An opt-out may have been undone while `finalize` was running. Ask the server before we delete children.
+        live = None if self._children.owner.is_deleted else self._children.writer.live_owner()
+        if live is not None and self._spec.is_managed(live):
+            raise Cancelled("the object has opted in again")
         self.pruner.find_policy(seen, outcomes)  # the function may have created a child
         self.pruner.finalize(outcomes)
         if self.pruner.waits_for is not None:
@@ -319,9 +323,11 @@ class Run:
     def _report(self, error: Exception) -> None:
         obj = self._draft.obj
         stale = isinstance(error, ConflictError) and not error.has_cause("FieldManagerConflict")
+        is_abandoned = stale or results.decide(error).ending is results.Ending.ABANDONED
         # A conflict or a cancellation is not a failure of the object, so it gets no event and no Ready=False. Still
         # save what the function has recorded so far.
-        if stale or results.decide(error).ending is results.Ending.ABANDONED:
+        # A timeout at the end of an opt-out is the same: if our finalizer is gone, nothing would clear the failure.
+        if is_abandoned or (self.pruner.has_pruned_all and is_temporary(error)):
             self._try(self._save_changes)
             return
         self._attempt.seen_secrets.add((obj.api_version, obj.kind), obj)

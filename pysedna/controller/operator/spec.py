@@ -79,15 +79,20 @@ class ReconcilerSpec:
         return self.finalize is not None or self.manages is not None
 
     def is_managed(self, obj: Object) -> bool:
-        """Whether `obj` has opted in, or does not have to."""
-        return self.manages is None or bool(self.manages(obj))
+        """Whether `obj` has opted in, or does not have to. Raises whatever `manages` raises."""
+        result = self.manages is None or self.manages(obj)
+        # Without a `return` the result is None, which as False would prune the children of all objects. The coroutine
+        # of an async function would count as True.
+        expect(isinstance(result, bool), "the result of manages", "True or False", result)
+        return result
 
     def is_finalizing(self, obj: Object) -> bool:
         """Whether `obj` waits for our cleanup, because it is being deleted or has opted out."""
-        if not self.is_managed(obj):
-            # A former finalizer does not count here: all operators that are built on kopf use the same one.
-            return finalizer_of(self.name) in obj.finalizers
-        return obj.deletion_timestamp is not None and not self.finalizers.isdisjoint(obj.finalizers)
+        is_deleted = obj.deletion_timestamp is not None
+        if finalizer_of(self.name) in obj.finalizers:
+            return is_deleted or not self.is_managed(obj)  # a failing `manages` must not block a deletion
+        # A former finalizer does not prove that the object was ours: all operators built on kopf use the same one.
+        return is_deleted and not self.finalizers.isdisjoint(obj.finalizers) and self.is_managed(obj)
 
     def permits(self, options: CacheOptions, resources: Resources) -> Iterator[Permit]:
         """Yield what the writes of the library need. `options` select the reconciled objects."""

@@ -180,10 +180,113 @@ def test_a_predicate_does_not_hide_a_deletion_from_finalize(programs: Programs, 
     assert app.get() is None
 
 
-@pytest.mark.parametrize("finalize", [None, lambda *_: None])
-def test_a_label_selector_that_can_strand_a_finalizer_causes_a_warning(
-    caplog: pytest.LogCaptureFixture, finalize: Any
+def by_value(obj: Object) -> bool:
+    return {"true": True, "false": False, "none": None}[obj.labels["backup"]]  # type: ignore[return-value]
+
+
+def set_label(app: App, value: str) -> None:
+    app.edit(APP, {"metadata": {"labels": {"backup": value}}})
+
+
+@pytest.mark.parametrize(("value", "error"), [("typo", "KeyError"), ("none", "the result of manages")])
+@pytest.mark.parametrize("then", ["opt out", "delete"])
+def test_a_failure_of_manages_is_no_opt_out_and_hides_no_later_change(
+    programs: Programs, app: App, options: Json, caplog: pytest.LogCaptureFixture, value: str, error: str, then: str
+) -> None:
+    set_label(app, "true")
+    programs.start(APP, naming([child(ROLE)]), owns=[ROLE], **options | {"manages": by_value})
+    programs.settle()
+    set_label(app, value)
+    programs.settle()
+    assert error in caplog.text
+    assert app.get().finalizers
+    assert [*app.client.resource(ROLE).list()]
+    if then == "delete":
+        app.client.resource(APP).delete(app.key)
+    else:
+        set_label(app, "false")
+    programs.settle()
+    assert not [*app.client.resource(ROLE).list()]
+    assert app.get() is None if then == "delete" else not app.get().finalizers
+
+
+def test_an_async_manages_is_refused() -> None:
+    async def manages(obj: Object) -> bool:
+        return False
+
+    with pytest.raises(TypeError, match="manages"):
+        Manager(FakeClient(), name="example").reconciler(MAP, lambda *_: None, manages=manages)  # type: ignore[call-overload]
+
+
+@pytest.mark.parametrize("moment", ["before finalize", "during finalize"])
+def test_an_object_that_has_opted_in_again_keeps_its_children_although_the_cache_lags(
+    programs: Programs, app: App, moment: str
+) -> None:
+    finalized: list[Json] = []
+
+    def finalize(obj: Json, context: Context) -> None:
+        finalized.append(obj)
+        app.edit(APP, OPT_IN)
+
+    def manages(obj: Object) -> bool:
+        if moment == "before finalize" and not has_label(obj):
+            app.edit(APP, OPT_IN)
+        return has_label(obj)
+
+    app.edit(APP, OPT_IN)
+    app.reconcile(naming([child(MAP)]), MAP, name="backup", manages=has_label)
+    uid = app.get(MAP).uid
+    app.edit(APP, OPT_OUT)
+    programs.start(APP, naming([child(MAP)]), owns=[MAP], name="backup", manages=manages, finalize=finalize)
+    programs.settle()
+    assert app.get(MAP).uid == uid
+    assert len(finalized) == (moment == "during finalize")
+
+
+def test_an_object_that_is_not_managed_does_not_count_as_paused(programs: Programs, app: App) -> None:
+    app.edit(APP, {"metadata": {"annotations": {"pysedna.io/paused": "true"}}})
+    programs.start(APP, lambda *_: None, name="backup", manages=has_label)
+    registry = programs._running[0][0].registry
+    for patch, count in (OPT_OUT, 0), (OPT_IN, 1), (OPT_OUT, 0):
+        app.edit(APP, patch)
+        programs.settle()
+        assert registry.get_sample_value("pysedna_paused_objects", {"controller": "backup"}) == count
+
+
+@pytest.mark.parametrize(
+    ("selector", "finalize", "warns"),
+    [
+        ({"labels": "backup"}, None, False),
+        ({"labels": "backup"}, lambda *_: None, True),
+        ({"fields": "status.phase=Running"}, lambda *_: None, True),
+        ({"fields": "metadata.name=a,metadata.namespace!=b"}, lambda *_: None, False),
+    ],
+)
+def test_a_selector_that_can_strand_a_finalizer_causes_a_warning(
+    caplog: pytest.LogCaptureFixture, selector: Json, finalize: Any, warns: bool
 ) -> None:
     manager = Manager(FakeClient(), name="example")
-    manager.reconciler(MAP, lambda *_: None, finalize=finalize, cache=CacheOptions(labels="backup"))
-    assert ("check the label in manages=" in caplog.text) == (finalize is not None)
+    manager.reconciler(("v1", "Pod"), lambda *_: None, finalize=finalize, cache=CacheOptions(**selector))
+    assert ("keeps its finalizer" in caplog.text) == warns
+
+
+def test_a_child_that_appears_after_an_opt_out_is_pruned(programs: Programs, app: App, options: Json) -> None:
+    app.edit(APP, OPT_IN)
+    programs.start(APP, naming([child(MAP)]), owns=[MAP], **options)
+    programs.settle()
+    late = app.get(MAP).to_dict()
+    app.edit(APP, OPT_OUT)
+    programs.settle()
+    app.client.resource(MAP).create(late | {"metadata": late["metadata"] | {"uid": None, "resourceVersion": None}})
+    programs.settle()
+    assert not app.get(MAP)
+
+
+def test_removing_the_finalizer_by_hand_keeps_the_children(programs: Programs, app: App) -> None:
+    app.edit(APP, OPT_IN)
+    waits = Result(requeue_after=60)
+    programs.start(APP, naming([child(MAP)]), owns=[MAP], manages=has_label, finalize=lambda *_: waits)
+    for patch in OPT_IN, OPT_OUT, {"metadata": {"finalizers": None}}:
+        app.edit(APP, patch)
+        programs.settle()
+    assert app.get(MAP)
