@@ -106,7 +106,13 @@ def _damage(run: Run, reference: Run, step: int, random: Collection[states.Place
 
 
 def _deletions(step_records: Sequence[StepRecord]) -> Counter[str]:
-    return Counter(name for step_record in step_records for name in step_record.deleted)
+    return Counter(name for step_record in step_records for name in _deleted_in(step_record))
+
+
+def _deleted_in(step_record: StepRecord) -> list[str]:
+    """If an object is gone after a step, count it once. A late write may bring it back, to be deleted again."""
+    gone = {*step_record.deleted} - dict(step_record.state or ()).keys()
+    return [*gone, *(name for name in step_record.deleted if name not in gone)]
 
 
 def _overwritten(step_records: Sequence[StepRecord], places: Collection[states.Place]) -> Counter[states.Place]:

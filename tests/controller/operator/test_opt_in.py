@@ -1,13 +1,14 @@
 """`manages`: which objects a reconciler acts on, and what happens to one that opts out."""
 
-from collections.abc import Iterator
+import gc
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
 
-from informers import Object, ObjectKey
+from informers import Client, Object, ObjectKey
 from pysedna.controller import CacheOptions, Context, Manager, Result, generation_changed, label_selector
-from pysedna.testing import FakeClient
+from pysedna.testing import FakeClient, assert_converges
 from tests.controller.children.apps import APP, JOB, MAP, App, Json, child, condition, definition, job, naming
 from tests.controller.children.program import Programs
 
@@ -210,12 +211,15 @@ def test_a_failure_of_manages_is_no_opt_out_and_hides_no_later_change(
     assert app.get() is None if then == "delete" else not app.get().finalizers
 
 
-def test_an_async_manages_is_refused() -> None:
+@pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
+def test_an_async_manages_does_not_make_every_object_opt_in(app: App) -> None:
     async def manages(obj: Object) -> bool:
         return False
 
-    with pytest.raises(TypeError, match="manages"):
-        Manager(FakeClient(), name="example").reconciler(MAP, lambda *_: None, manages=manages)  # type: ignore[call-overload]
+    with pytest.raises(TypeError, match="the result of manages"):
+        app.reconcile(lambda *_: None, manages=manages)
+    gc.collect()  # the warning belongs to this test
+    assert not app.get().finalizers
 
 
 @pytest.mark.parametrize("moment", ["before finalize", "during finalize"])
@@ -290,3 +294,20 @@ def test_removing_the_finalizer_by_hand_keeps_the_children(programs: Programs, a
         app.edit(APP, patch)
         programs.settle()
     assert app.get(MAP)
+
+
+@pytest.mark.slow
+def test_opting_in_and_out_converges_despite_faults() -> None:
+    def setup(manager: Manager) -> None:
+        manager.reconciler(APP, naming([child(MAP)]), owns=[MAP], manages=has_label)
+
+    def edit(patch: Json) -> Callable[[Client], object]:
+        return lambda client: client.resource(APP).patch("default/a", patch)
+
+    def create(client: Client) -> None:
+        App(client)
+
+    # After these faults, the operator may never have seen the object opt in. Then it rightly writes no status.
+    steps = [create, *map(edit, (OPT_IN, OPT_OUT, OPT_IN))]
+    unseen = ["down:*+", "lag:*+", "relist:*+", "recreate", "restore"]
+    assert_converges(setup, steps, kinds=[definition()], skip=unseen)
