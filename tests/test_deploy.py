@@ -34,7 +34,7 @@ from pysedna.sedna.edge.identity import AnyClient
 from pysedna.sedna.edge.layer import EdgeLayer
 from qrm.ceilings import Ceilings
 from tests.sedna import rbac_manifest
-from tests.support.managers import RunningManager
+from tests.support.managers import LONG_LEASE, RunningManager
 
 DEPLOY = Path(__file__).parents[1] / "deploy"
 WAIT = 60.0
@@ -198,7 +198,7 @@ def exported() -> Iterator[set[str]]:
         cluster.install_crds(crds())
         leases = client.resource("coordination.k8s.io/v1", "Lease")
         leases.create({"metadata": {"name": "pysedna-manager", "namespace": "default"}})
-        election = LeaderElection("default/pysedna-manager")
+        election = LeaderElection("default/pysedna-manager", LONG_LEASE)
         manager = Manager(client, name="pysedna-manager", registry=registry, leader_election=election)
         layer = EdgeLayer(manager, "127.0.0.1:0", identity=AnyClient(), tls=None, namespace="default")
         for setup in load_controllers("all"):

@@ -42,7 +42,7 @@ from pysedna.sedna.status.manager_view import ManagerView
 from pysedna.testing import BinariesMissingError, ControlPlane, reconcile_once, running_manager
 from pysedna.testing.control_plane.credentials import for_user
 from tests.kube import all_kinds
-from tests.support.managers import RunningManager
+from tests.support.managers import LONG_LEASE, RunningManager
 from tests.support.waiting import eventually
 
 pytestmark = [pytest.mark.kube, pytest.mark.slow]
@@ -374,7 +374,7 @@ def test_an_operator_runs_under_its_derived_rights_and_needs_each_of_them(
         with suppress(LeadershipLost), running_manager(setup, client, namespaces=["shop"], leader_election=hasty):
             leases.wait_until(lease, lambda found: found is not None, WAIT)
         leases.patch(lease, {"spec": {"holderIdentity": "other", "leaseDurationSeconds": 600}})
-        with running_manager(setup, client, namespaces=["shop"], leader_election=LeaderElection(lease)):
+        with running_manager(setup, client, namespaces=["shop"], leader_election=LeaderElection(lease, LONG_LEASE)):
             eventually(lambda: ("watch", "coordination.k8s.io", "leases") in used(), "it waits for a release")
             leases.patch(lease, {"spec": {"holderIdentity": ""}})
             taken = config_maps.create({"metadata": {"name": "b", "namespace": "shop"}})

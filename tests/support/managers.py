@@ -4,8 +4,12 @@ import threading
 from collections.abc import Callable
 from typing import Self
 
+from leaderelection import Config
 from pysedna.controller import Manager
 from tests.support.waiting import TIMEOUT
+
+LONG_LEASE = Config(3600, 3000, 2)
+"""For a test that needs a leader but is not about elections. A busy machine can miss the default renew deadline."""
 
 
 class RunningManager:

@@ -18,7 +18,7 @@ from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.status.manager_view import ManagerView
 from tests.kube import all_kinds
 from tests.sedna.jobs import make
-from tests.support.managers import RunningManager
+from tests.support.managers import LONG_LEASE, RunningManager
 from tests.support.waiting import TIMEOUT, eventually
 
 MANIFEST = Path(__file__).parents[3] / "deploy" / "rbac.yaml"
@@ -137,11 +137,11 @@ def used() -> Iterator[set[Use]]:
     nodes = ["cloud", "edge-0", "edge-1"]
     with LocalCluster(nodes=nodes) as cluster, Client.from_kubeconfig(cluster.kubeconfig, on_request=note) as client:
         cluster.install_crds(crds())
-        # The manager creates a missing Lease with the same request, but would lead only 15 s later.
+        # The manager creates a missing Lease with the same request, but would lead only a lease duration later.
         leases = client.resource("coordination.k8s.io/v1", "Lease")
         metadata = {"name": LEASE.name, "namespace": LEASE.namespace}
         leases.create({"metadata": metadata, "spec": {"holderIdentity": "other", "leaseDurationSeconds": 60}})
-        manager = Manager(client, name="pysedna-manager", http=None, leader_election=LeaderElection(LEASE))
+        manager = Manager(client, name="pysedna-manager", http=None, leader_election=LeaderElection(LEASE, LONG_LEASE))
         for setup in load_controllers("all"):
             setup(manager)
         view = ManagerView(manager, namespaces=(), links=None)
