@@ -51,7 +51,7 @@ were set before measuring, and must hold in every round. [Performance](performan
 the missed ones. MB means MiB.
 
 The goals of parity with Go on loopback were missed, and have been dropped; their figures remain. A list in JSON takes
-longer than in protobuf. A reconcile takes two to three times Go's CPU time, and the three best changes that profiling
+longer than in protobuf. A reconcile takes three to four times Go's CPU time, and the three best changes that profiling
 found would together save only a sixth. For many objects, [add replicas](../howto/scale-out.md) instead.
 """
 TRIAL = "**This is a trial, which only checks that everything works. Its figures mean nothing.**"
