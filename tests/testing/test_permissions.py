@@ -13,6 +13,7 @@ from pysedna.controller import ALL_NAMESPACES, Context, LeaderElection, Manager,
 from pysedna.localcluster import LocalCluster
 from pysedna.testing import FakeClient, assert_converges, local_webhooks, reconcile_once, running_manager
 from pysedna.testing.permissions import AccessLog
+from tests.support.managers import LONG_LEASE
 from tests.support.waiting import TIMEOUT
 
 APP, SECRET, POD, NODE = ("example.com/v1", "App"), ("v1", "Secret"), ("v1", "Pod"), ("v1", "Node")
@@ -199,7 +200,8 @@ def test_running_manager_checks_the_requests_of_the_manager_but_not_those_of_the
         released = obj(("coordination.k8s.io/v1", "Lease"), "lock", spec={"leaseDurationSeconds": 1})
         cluster.client.resource("coordination.k8s.io/v1", "Lease").create(released)
         cluster.client.resource("v1", "ConfigMap").create(obj(("v1", "ConfigMap"), "settings"))
-        running = running_manager(setup, cluster.client, namespaces=["a"], leader_election=LeaderElection("a/lock"))
+        election = LeaderElection("a/lock", LONG_LEASE)
+        running = running_manager(setup, cluster.client, namespaces=["a"], leader_election=election)
         with pytest.raises(AssertionError, match=f"setup:\n    {GET_SECRET}$"), running:
             assert reconciled.wait(60)
 
