@@ -163,6 +163,36 @@ def test_a_deletion_that_was_seen_while_another_replica_had_the_key_counts_as_ev
     eventually(lambda: not secrets.list().items)
 
 
+def test_objects_that_opted_in_on_one_replica_can_opt_out_on_another(run, client):
+    finalized, maps, secrets = {}, client.resource(CONFIG_MAP), client.resource(SECRET)
+
+    def reconcile(obj, context):
+        context.apply_children([{"apiVersion": "v1", "kind": "Secret"}])
+
+    def with_opt_in(name):
+        manager = replica(client, name)
+        manager.reconciler(
+            CONFIG_MAP,
+            reconcile,
+            finalize=lambda obj, context: finalized.update({obj["metadata"]["name"]: name}),
+            manages=lambda obj: "backup" in obj.labels,
+            owns=[SECRET],
+        )
+        return manager
+
+    run(first := with_opt_in("a"))
+    for key in KEYS:
+        maps.patch(key, {"metadata": {"labels": {"backup": "true"}}})
+    eventually(lambda: len(secrets.list().items) == len(KEYS))
+    run(second := with_opt_in("b"))
+    eventually(lambda: buckets(first, second) == [64, 64])
+    assert not finalized
+    for key in KEYS:
+        maps.patch(key, {"metadata": {"labels": None}})
+    eventually(lambda: not any(obj.finalizers for obj in maps.list()))
+    assert (len(finalized), set(finalized.values()), [*secrets.list()]) == (len(KEYS), {"a", "b"}, [])
+
+
 def test_a_runnable_that_needs_a_leader_runs_on_one_replica(run, client):
     started, managers = [], [replica(client, name) for name in "ab"]
     for manager in managers:
