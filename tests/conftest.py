@@ -78,7 +78,13 @@ def pytest_collection() -> Generator[None, object, object]:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """The tests that are marked `releases` or `soak` take minutes, so they run only if `-m` names their marker."""
+    """The tests that are marked `releases` or `soak` take minutes, so they run only if `-m` names their marker.
+
+    Each test of a page is short, but Chromium keeps a core busy beside it, so they all count as slow.
+    """
+    for item in items:
+        if "browser" in getattr(item, "fixturenames", ()):
+            item.add_marker(pytest.mark.slow)
     for marker in ("releases", "soak"):
         if marker not in config.option.markexpr:
             items[:] = [item for item in items if item.get_closest_marker(marker) is None]
