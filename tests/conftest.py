@@ -77,6 +77,14 @@ def pytest_collection() -> Generator[None, object, object]:
         gc.enable()
 
 
+@pytest.fixture(scope="module", autouse=True)
+def _freeze_survivors() -> Iterator[None]:
+    """Do the same for what each module leaves in caches. Otherwise a full collection takes seconds late in a run."""
+    yield
+    gc.collect()
+    gc.freeze()
+
+
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """The tests that are marked `releases` or `soak` take minutes, so they run only if `-m` names their marker.
 
