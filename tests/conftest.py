@@ -77,22 +77,8 @@ def pytest_collection() -> Generator[None, object, object]:
         gc.enable()
 
 
-@pytest.fixture(scope="module", autouse=True)
-def _freeze_survivors() -> Iterator[None]:
-    """Do the same for what each module leaves in caches. Otherwise a full collection takes seconds late in a run."""
-    yield
-    gc.collect()
-    gc.freeze()
-
-
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """The tests that are marked `releases` or `soak` take minutes, so they run only if `-m` names their marker.
-
-    Each test of a page is short, but Chromium keeps a core busy beside it, so they all count as slow.
-    """
-    for item in items:
-        if "browser" in getattr(item, "fixturenames", ()):
-            item.add_marker(pytest.mark.slow)
+    """The tests that are marked `releases` or `soak` take minutes, so they run only if `-m` names their marker."""
     for marker in ("releases", "soak"):
         if marker not in config.option.markexpr:
             items[:] = [item for item in items if item.get_closest_marker(marker) is None]

@@ -51,6 +51,7 @@ def scenarios(count: int) -> list[Scenario]:
     return scenarios
 
 
+@pytest.mark.slow
 def test_the_page_simulates_and_draws_like_python(browser: Browser, tmp_path: Path) -> None:
     show(browser, tmp_path / "page.html", CUT.html())
     cases = scenarios(200)
@@ -152,6 +153,7 @@ def test_the_page_shows_the_command_that_gives_the_same_run(browser: Browser, tm
     assert case.run().timeline().summary() in result.output
 
 
+@pytest.mark.slow
 def test_the_page_of_a_recorded_run_shows_it_as_it_was(browser: Browser, tmp_path: Path) -> None:
     simulation = Simulation(SimConfig(renew_deadline=20), "<b>&", "node-2", fencing=True)
     simulation.tick(7)
