@@ -71,6 +71,11 @@ def as_kind(api_version: Kind | str, kind: str | None = None) -> GroupVersionKin
     return kind_of(given)
 
 
+def is_model(obj: object) -> bool:
+    """Return True if the class of `obj` stands for a kind."""
+    return _declared_kind(cast(Any, type(obj))) is not None
+
+
 @lru_cache(maxsize=1024)
 def _declared_kind(cls: type[Any]) -> tuple[str, str] | None:
     if isinstance(api_version := getattr(cls, "api_version", None), str):

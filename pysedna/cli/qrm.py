@@ -152,7 +152,7 @@ def command(
         raise click.UsageError("--evict-below cannot be used with --pods or --enable-oom-priority=false")
     set_up_logging(log_level)
 
-    from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
+    from informers.record.recorder import EventBroadcaster, EventRecorder
     from pysedna.controller.manager.health import Check, HealthServer
     from pysedna.controller.reconcile.metrics import CollectorRegistry
     from qrm.eviction.manager import EvictionManager

@@ -6,6 +6,8 @@ only one replica act at a time. `Manager.controller` is the level below, whose f
 """
 
 from informers.objects.timestamps import rfc3339
+from informers.record.correlator import EventRecord
+from informers.record.recorder import EventRecorder
 from leaderelection import NotLeading
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.readiness import Readiness, readiness
@@ -26,8 +28,6 @@ from pysedna.controller.errors import (
     TemporaryError,
     TerminalError,
 )
-from pysedna.controller.events.event_correlator import EventRecord
-from pysedna.controller.events.recorder import EventRecorder
 from pysedna.controller.manager.election import LeaderElection
 from pysedna.controller.manager.health import Response
 from pysedna.controller.manager.manager import Manager

@@ -15,10 +15,10 @@ from informers import KindNotFoundError, Lister, Object, ObjectKey
 from informers.key import as_key
 from informers.objects.models import Kind, from_object, kind_of
 from informers.objects.selectors import Labels
+from informers.record.recorder import EventRecorder
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.result import Child, Children
 from pysedna.controller.errors import ControllerError
-from pysedna.controller.events.recorder import EventRecorder
 from pysedna.controller.reconcile.async_client import AsyncClient, on_thread
 from pysedna.controller.reconcile.attempt import Attempt, Gate
 from pysedna.controller.reconcile.caches import CacheMiss, get_live

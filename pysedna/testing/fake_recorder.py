@@ -6,8 +6,8 @@ import threading
 from dataclasses import dataclass
 
 from informers import ObjectKey
+from informers.record.correlator import EventRecord
 from pysedna.controller import EventRecorder
-from pysedna.controller.events.event_correlator import EventRecord
 
 
 @dataclass(frozen=True, slots=True)

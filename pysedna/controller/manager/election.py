@@ -20,13 +20,13 @@ from typing import TYPE_CHECKING
 
 import leaderelection
 from informers import ObjectKey
+from informers.record.correlator import EventType
+from informers.record.recorder import EventRecorder
 from leaderelection import NotLeading
 from leaderelection.metrics import MetricsProvider
 from leaderelection.shards import SHARDED
 from pysedna.controller.arguments import expect
 from pysedna.controller.errors import LeadershipLost
-from pysedna.controller.events.event_correlator import EventType
-from pysedna.controller.events.recorder import EventRecorder
 from pysedna.controller.manager.runnables import RunnableGroup
 
 if TYPE_CHECKING:

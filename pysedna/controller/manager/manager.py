@@ -22,6 +22,8 @@ from informers.cache.wait_for_sync import by_reason
 from informers.key import as_key
 from informers.metrics import PrometheusMetricsProvider as InformerMetrics
 from informers.objects.models import Kind, kind_of
+from informers.record.correlator import EventRecord
+from informers.record.recorder import EventBroadcaster, EventRecorder
 from leaderelection import NotLeading
 from leaderelection.metrics import PrometheusMetricsProvider as ElectionMetrics
 from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
@@ -37,8 +39,6 @@ from pysedna.controller.errors import (
     RunnableFailed,
     ShutdownTimeout,
 )
-from pysedna.controller.events.event_correlator import EventRecord
-from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
 from pysedna.controller.manager.catch_up import CatchUpMonitor, WhenCurrent
 from pysedna.controller.manager.election import Campaign, LeaderElection
 from pysedna.controller.manager.health import Check, HealthServer, Page

@@ -38,12 +38,12 @@ from informers import (
 from informers.cache.shared_informer import on_unsynced_read
 from informers.errors import describe_exception
 from informers.objects.models import kind_of
+from informers.record.recorder import EventRecorder
 from informers.redaction import redact, redact_record
 from informers.tracing import configured_tracer
 from leaderelection import NotLeading, bucket_of
 from pysedna.controller.arguments import expect
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
-from pysedna.controller.events.recorder import EventRecorder
 from pysedna.controller.reconcile.attempt import Attempt, Gate, ReconcileLog
 from pysedna.controller.reconcile.caches import Cache
 from pysedna.controller.reconcile.metrics import ControllerMetrics

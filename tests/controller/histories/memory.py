@@ -13,7 +13,7 @@ _OUTSIDE = (type, ModuleType, CodeType, FrameType, logging.Logger)
 _SKIPPED_MODULES = (
     "tests.controller.histories.apps",  # the test's own state
     "tests.controller.histories.replicas",
-    "pysedna.controller.events",  # a bounded cache of recent events, in order to count repetitions
+    "informers.record",  # a bounded cache of recent events, in order to count repetitions
     "informers.objects.source",  # a bounded cache of the fields that the client has decoded last
 )
 # A finding names the last attribute on its path that belongs to a class of these modules.

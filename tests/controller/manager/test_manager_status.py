@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from informers.errors import ForbiddenError
+from informers.record.recorder import MESSAGE_LIMIT, RECENT
 from leaderelection import Config
 from pysedna.controller import LeaderElection, Manager
-from pysedna.controller.events.recorder import MESSAGE_LIMIT, RECENT
 from pysedna.controller.manager.health import HealthServer, Response
 from pysedna.controller.reconcile.metrics import CollectorRegistry
 from pysedna.testing import FakeClient

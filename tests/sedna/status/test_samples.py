@@ -8,8 +8,8 @@ from typing import Any
 
 from informers.errors import ForbiddenError
 from informers.objects.timestamps import rfc3339
+from informers.record.correlator import EventRecord
 from pysedna.controller import ControllerStatus
-from pysedna.controller.events.event_correlator import EventRecord
 from pysedna.sedna.edge.claims import NodeStatus
 from pysedna.sedna.status.manager_view import NodeCache, events_of, server_of
 from pysedna.sedna.status.samples import KEPT, Samples

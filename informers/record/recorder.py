@@ -1,7 +1,7 @@
 """Records Kubernetes events and writes them on a background thread.
 
 `EventRecorder.event` puts the event into a bounded queue and never blocks; `EventBroadcaster` writes what the
-`event_correlator` decides. If the queue is full, events are dropped, counted and logged: events are hints for people,
+`correlator` decides. If the queue is full, events are dropped, counted and logged: events are hints for people,
 and no controller may rely on them.
 """
 
@@ -17,13 +17,12 @@ from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, get_args
 
-from informers import ObjectKey
+from informers.arguments import expect
 from informers.errors import AlreadyExistsError, ForbiddenError, InformersError, NotFoundError
-from informers.objects.models import to_json
+from informers.key import ObjectKey
+from informers.objects.models import is_model, to_json
 from informers.objects.timestamps import rfc3339
-from informers.redaction import redact
-from pysedna.controller.arguments import expect, is_kind
-from pysedna.controller.events.event_correlator import (
+from informers.record.correlator import (
     MESSAGE_LIMIT,
     Correlator,
     EventRecord,
@@ -31,11 +30,12 @@ from pysedna.controller.events.event_correlator import (
     Write,
     involved_object,
 )
-from pysedna.controller.events.metrics import CollectorRegistry, events_by_result
+from informers.record.metrics import CollectorRegistry, events_by_result
+from informers.redaction import redact
 from workqueue.fork import after_fork
 
 if TYPE_CHECKING:
-    from informers import Client
+    from informers.rest.client import Client
 
 _log = logging.getLogger(__name__)
 QUEUE_SIZE = 1000
@@ -66,7 +66,7 @@ class EventRecorder:
         :param log: whether to log it too, unless it is rate limited; False if the caller has done that
         :raises ValueError: `type` is another one, or `obj` has no kind or name
         """
-        expect(isinstance(obj, Mapping) or is_kind(obj.__class__), "obj", "an informers.Object, a model or a dict", obj)
+        expect(isinstance(obj, Mapping) or is_model(obj), "obj", "an informers.Object, a model or a dict", obj)
         if type not in TYPES:
             raise ValueError(f"type must be {' or '.join(TYPES)}, not {type!r}")
         involved = involved_object(obj if isinstance(obj, Mapping) else to_json(obj))

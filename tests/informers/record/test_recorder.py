@@ -11,8 +11,8 @@ import pytest
 
 from informers import Client, Object
 from informers.errors import ForbiddenError
+from informers.record.recorder import EventBroadcaster, EventRecorder
 from pysedna.controller import Manager
-from pysedna.controller.events.recorder import EventBroadcaster, EventRecorder
 from pysedna.controller.reconcile.metrics import CollectorRegistry
 from pysedna.testing import FakeClient, FakeRecorder
 from tests.support.cluster import Cluster
@@ -70,7 +70,7 @@ def test_recorded_events_are_written_before_the_manager_stops(
 def test_each_event_is_logged_once_at_the_level_of_its_type(
     cluster: Cluster, namespace: str, run: RunManager, subject: Object, caplog: pytest.LogCaptureFixture
 ) -> None:
-    caplog.set_level(logging.DEBUG, "pysedna.controller.events.recorder")
+    caplog.set_level(logging.DEBUG, "informers.record.recorder")
     manager = Manager(cluster.client, name="m", http=None)
     recorder = manager.recorder("tester")
     running = run(manager)

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from pysedna.controller.events.event_correlator import (
+from informers.record.correlator import (
     COMBINED,
     Correlator,
     EventRecord,
