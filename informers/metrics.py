@@ -1,4 +1,4 @@
-"""Prometheus metrics for informers and for the requests of a client.
+"""Prometheus metrics for informers, for the requests of a client, and for recorded events.
 
 Informer metrics are read from `SharedInformer.status()` on each scrape, so they cost nothing in between and need no
 thread. Requests are counted as they complete. `prometheus_client` is imported when one of the classes is created.
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from informers.cache.status import InformerStatus
     from informers.transport.transport import RequestTrace
 
-__all__ = ["PrometheusMetricsProvider", "RequestMetrics"]
+__all__ = ["PrometheusMetricsProvider", "RequestMetrics", "EventMetrics"]
 
 _Labels = tuple[str, ...]
 
@@ -76,6 +76,26 @@ class RequestMetrics:
         host = urlsplit(origin).netloc
         requests = self._requests.labels("<error>" if status is None else str(status), method, host)
         return requests, *(histogram.labels(method, host) for histogram in (self._seconds, self._sent, self._received))
+
+
+class EventMetrics:
+    """Counts recorded events: ``EventBroadcaster(client, on_result=EventMetrics(registry))``.
+
+    The metric is `pysedna_events_total` by `result`; see `informers.record.EventBroadcaster` for the results.
+
+    :param registry: where to register; None creates a new registry, available as the attribute `registry`
+    """
+
+    def __init__(self, registry: CollectorRegistry | None = None) -> None:
+        from prometheus_client import CollectorRegistry, Counter
+
+        self.registry = CollectorRegistry() if registry is None else registry
+        description = "Total number of events by result; held_back: rate limited, dropped: the queue was full"
+        self._events = Counter("pysedna_events", description, ["result"], registry=self.registry)
+
+    def __call__(self, result: str) -> None:
+        """Count one event. Called by the broadcaster."""
+        self._events.labels(result).inc()
 
 
 class PrometheusMetricsProvider:

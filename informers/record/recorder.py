@@ -15,7 +15,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING, get_args
+from typing import TYPE_CHECKING, Self, get_args
 
 from informers.arguments import expect
 from informers.errors import AlreadyExistsError, ForbiddenError, InformersError, NotFoundError
@@ -30,7 +30,6 @@ from informers.record.correlator import (
     Write,
     involved_object,
 )
-from informers.record.metrics import CollectorRegistry, events_by_result
 from informers.redaction import redact
 from workqueue.fork import after_fork
 
@@ -42,11 +41,14 @@ QUEUE_SIZE = 1000
 TRIES = 12
 RETRY_SECONDS = 10.0
 RECENT = 200
+FLUSH_SECONDS = 5.0
 TYPES = get_args(EventType)
 
 
 class EventRecorder:
-    """Records events, like client-go's ``record.EventRecorder``. Get one from `Manager.recorder`. Thread-safe.
+    """Records events, like client-go's ``record.EventRecorder``. Thread-safe.
+
+    Get one from `EventBroadcaster.recorder`, or from the method ``recorder`` of a manager.
 
     :param component: the source of the events
     :param submit: called with each event; must not block
@@ -59,7 +61,8 @@ class EventRecorder:
     def event(self, obj: object, type: EventType, reason: str, message: str, *, log: bool = True) -> None:
         """Record an event about an object. Never blocks.
 
-        :param obj: an `informers.Object`, a model, or a dict with apiVersion, kind and metadata
+        :param obj: an `informers.Object`, a model, or a dict with apiVersion, kind and metadata. ``kubectl describe``
+            finds the event only if the metadata has the object's uid
         :param type: "Normal" or "Warning"
         :param reason: a CamelCase word for programs
         :param message: a sentence for people; credentials are removed from it (`informers.redaction`)
@@ -74,17 +77,43 @@ class EventRecorder:
 
 
 class EventBroadcaster:
-    """Writes the events that recorders submit, and queues up to `size` per type. Call `start` and `stop` only once.
+    """Writes the events of its recorders to the API server, like client-go's ``record.EventBroadcaster``. Thread-safe.
 
+    As a context manager, it starts its thread, and at the end of the block writes the queued events for up to five
+    seconds. A broadcaster runs only once. It needs permission to create and patch ``events`` in the core group.
+
+    As in client-go, a repeated event increases the count of the first one, and the tenth similar event within ten
+    minutes starts a combined one. A component may write 25 events per object and type at once, then one every five
+    minutes. A write is attempted up to 12 times. Failures are logged, and never raised.
+
+    >>> from pysedna.testing import FakeClient
+    >>> client = FakeClient({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "shop", "name": "a"}})
+    >>> settings = client.resource("v1", "ConfigMap").get("shop/a")
+    >>> with EventBroadcaster(client) as events:
+    ...     events.recorder("reloader").event(settings, "Normal", "Reloaded", "Loaded the new settings")
+    >>> [event["reason"] for event in client.stored("v1", "Event")]
+    ['Reloaded']
+
+    :param client: writes the events; the broadcaster does not close it
     :param host: the node that the events name as their source, for a program that runs on each node
-    :param registry: for the metric; None does not export it
+    :param on_result: called once per event with "created", "patched", "held_back" (rate limited), "dropped" or
+        "failed", such as `informers.metrics.EventMetrics`; must not block
+    :param size: how many events of each type may wait to be written; further events are dropped
+    :raises ValueError: `size` is less than 1
     """
 
     def __init__(
-        self, client: Client, *, host: str = "", registry: CollectorRegistry | None = None, size: int = QUEUE_SIZE
+        self,
+        client: Client,
+        *,
+        host: str = "",
+        on_result: Callable[[str], None] | None = None,
+        size: int = QUEUE_SIZE,
     ) -> None:
+        if size < 1:
+            raise ValueError(f"size: expected at least 1, got {size}")
         self._events = client.resource("v1", "Event")
-        self._results = events_by_result(registry)
+        self._on_result = on_result or (lambda result: None)
         self._queue: queue.Queue[EventRecord | None] = queue.Queue()
         self._slots = {type: threading.Semaphore(size) for type in TYPES}  # Normal events cannot crowd out warnings
         self._correlator = Correlator(host=host)
@@ -99,12 +128,26 @@ class EventBroadcaster:
     def _after_fork(self) -> None:
         self._inherited = self._thread.ident is not None
 
-    def submit(self, event: EventRecord) -> None:
+    def __enter__(self) -> Self:
+        self.start()
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.stop()
+
+    def recorder(self, component: str) -> EventRecorder:
+        """Return a recorder whose events this broadcaster writes. Events that are recorded before `start` are queued.
+
+        :param component: the source of the events, which ``kubectl describe`` shows in the column "From"
+        """
+        return EventRecorder(component, self._submit)
+
+    def _submit(self, event: EventRecord) -> None:
         """Queue an event. If the queue is full or the broadcaster is stopping, drop it, which is counted and logged."""
         message = event.message[:MESSAGE_LIMIT]
         self._recent.append((time.time(), replace(event, message=message) if message != event.message else event))
         if self._inherited:
-            _log.warning("dropped the event %s: a forked child of the manager cannot record events", event.reason)
+            _log.warning("dropped the event %s: a forked child process cannot record events", event.reason)
             return
         if self._stopping.is_set():
             self._drop(event, "the recorder is stopping")
@@ -117,15 +160,18 @@ class EventBroadcaster:
             self._drop(event, "the queue is full")
 
     def recent(self) -> list[tuple[float, EventRecord]]:
-        """Return the last `RECENT` events with their Unix times, written or not, oldest first."""
+        """Return the last 200 events with their Unix times, written or not, oldest first."""
         return list(self._recent)
 
     def start(self) -> None:
-        """Start to write events, including those submitted before."""
+        """Start to write events, including those that were recorded before."""
         self._thread.start()
 
-    def stop(self, timeout: float) -> bool:
-        """Write the queued events for up to `timeout` seconds, then stop. False if some were not written."""
+    def stop(self, timeout: float = FLUSH_SECONDS) -> bool:
+        """Write the queued events, without repeating failed writes, and stop. Return False if the time ran out.
+
+        :param timeout: seconds to spend on writing; the call returns at most half a second later
+        """
         self._flush_until = time.monotonic() + timeout
         self._stopping.set()
         self._queue.put(None)  # wakes the thread
@@ -145,19 +191,19 @@ class EventBroadcaster:
                 self._handle(event)
             except Exception:  # noqa: BLE001 - one bad event must not end all later ones
                 _log.exception("could not record an event")
-                self._results.labels("failed").inc()
+                self._on_result("failed")
 
     def _handle(self, event: EventRecord) -> None:
         stamp = rfc3339(time.time())
         write = self._correlator.correlate(event, now=time.monotonic(), stamp=stamp, suffix=f"{time.time_ns():x}")
         if write is None:
-            self._results.labels("held_back").inc()
+            self._on_result("held_back")
             return
         if event.log:
             _log_event(event, repeated=write.patch is not None)
         for attempt in range(TRIES):
             try:
-                self._results.labels(self._write(write)).inc()
+                self._on_result(self._write(write))
                 return
             except InformersError as error:
                 if not getattr(error, "retriable", False) or self._give_up(attempt):
@@ -186,14 +232,14 @@ class EventBroadcaster:
         return attempt + 1 >= TRIES or self._stopping.wait(RETRY_SECONDS * share)
 
     def _report(self, write: Write, error: InformersError) -> None:
-        self._results.labels("failed").inc()
+        self._on_result("failed")
         # A namespace that is being deleted accepts no new events; this is expected.
         ending = isinstance(error, ForbiddenError) and error.has_cause("NamespaceTerminating")
         level = logging.DEBUG if ending else logging.WARNING
         _log.log(level, "could not write event %s/%s: %s", write.namespace, write.name, error)
 
     def _drop(self, event: EventRecord, why: str) -> None:
-        self._results.labels("dropped").inc()
+        self._on_result("dropped")
         # One warning is enough: thousands of new objects can fill the queue for minutes.
         level = logging.DEBUG if self._dropping else logging.WARNING
         self._dropping = True

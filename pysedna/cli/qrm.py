@@ -152,7 +152,8 @@ def command(
         raise click.UsageError("--evict-below cannot be used with --pods or --enable-oom-priority=false")
     set_up_logging(log_level)
 
-    from informers.record.recorder import EventBroadcaster, EventRecorder
+    from informers.metrics import EventMetrics
+    from informers.record import EventBroadcaster
     from pysedna.controller.manager.health import Check, HealthServer
     from pysedna.controller.reconcile.metrics import CollectorRegistry
     from qrm.eviction.manager import EvictionManager
@@ -182,11 +183,11 @@ def command(
         else:
             client = stack.enter_context(connect(kubeconfig, context))
             node_name = node_name or _host_name()
-            events = EventBroadcaster(client, host=node_name, registry=registry)
+            events = EventBroadcaster(client, host=node_name, on_result=EventMetrics(registry))
             events.start()
             stack.callback(events.stop, 2.0)
             pods = ApiPods(client, node_name, ceilings)
-            record = EventRecorder("pysedna-qrm", events.submit).event
+            record = events.recorder("pysedna-qrm").event
             meter = MemoryMeter(cgroup_hierarchies().memory)
             evictions = EvictionManager(client, pods, meter, record, evict_below=evict_below)
             EvictionMetrics(registry, evictions.counts)

@@ -6,8 +6,7 @@ only one replica act at a time. `Manager.controller` is the level below, whose f
 """
 
 from informers.objects.timestamps import rfc3339
-from informers.record.correlator import EventRecord
-from informers.record.recorder import EventRecorder
+from informers.record import EventRecord, EventRecorder
 from leaderelection import NotLeading
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.readiness import Readiness, readiness

@@ -15,7 +15,7 @@ from informers import KindNotFoundError, Lister, Object, ObjectKey
 from informers.key import as_key
 from informers.objects.models import Kind, from_object, kind_of
 from informers.objects.selectors import Labels
-from informers.record.recorder import EventRecorder
+from informers.record import EventRecorder
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.result import Child, Children
 from pysedna.controller.errors import ControllerError

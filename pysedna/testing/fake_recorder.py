@@ -6,7 +6,7 @@ import threading
 from dataclasses import dataclass
 
 from informers import ObjectKey
-from informers.record.correlator import EventRecord
+from informers.record import EventRecord
 from pysedna.controller import EventRecorder
 
 

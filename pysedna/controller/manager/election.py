@@ -20,8 +20,8 @@ from typing import TYPE_CHECKING
 
 import leaderelection
 from informers import ObjectKey
+from informers.record import EventRecorder
 from informers.record.correlator import EventType
-from informers.record.recorder import EventRecorder
 from leaderelection import NotLeading
 from leaderelection.metrics import MetricsProvider
 from leaderelection.shards import SHARDED

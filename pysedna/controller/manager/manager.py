@@ -20,10 +20,10 @@ from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, Unpack, overload
 from informers import Event, Object, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory
 from informers.cache.wait_for_sync import by_reason
 from informers.key import as_key
+from informers.metrics import EventMetrics
 from informers.metrics import PrometheusMetricsProvider as InformerMetrics
 from informers.objects.models import Kind, kind_of
-from informers.record.correlator import EventRecord
-from informers.record.recorder import EventBroadcaster, EventRecorder
+from informers.record import EventBroadcaster, EventRecord, EventRecorder
 from leaderelection import NotLeading
 from leaderelection.metrics import PrometheusMetricsProvider as ElectionMetrics
 from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
@@ -200,7 +200,7 @@ class Manager:
         self._leaders = RunnableGroup(f"{name}-leaders", self._on_failure)
         self._members = RunnableGroup(f"{name}-members", self._on_failure)  # what works on a share of the keys
         self._sharding: Sharding | None = None
-        self._events = EventBroadcaster(client, registry=self.registry)
+        self._events = EventBroadcaster(client, on_result=EventMetrics(self.registry))
         self._campaign: Campaign | None = None
         self._monitor: CatchUpMonitor | None = None
         if leader_election is not None:
@@ -648,7 +648,7 @@ class Manager:
 
         :param component: their source, which `kubectl describe` shows under "From"
         """
-        return EventRecorder(component, self._events.submit)
+        return self._events.recorder(component)
 
     def add(self, runnable: Runnable, *, needs_leadership: bool = True, needs_caches: bool = True) -> None:
         """Add a background task that starts when all caches have synced, and stops with the manager.

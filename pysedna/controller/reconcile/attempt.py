@@ -16,7 +16,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from informers import ObjectKey
-from informers.record.recorder import EventRecorder
+from informers.record import EventRecorder
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.reconcile.caches import Cache, CachedReader
 from pysedna.controller.reconcile.guarded_backend import GuardedBackend, OnWrite, WritesInFlight

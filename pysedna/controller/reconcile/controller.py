@@ -38,7 +38,7 @@ from informers import (
 from informers.cache.shared_informer import on_unsynced_read
 from informers.errors import describe_exception
 from informers.objects.models import kind_of
-from informers.record.recorder import EventRecorder
+from informers.record import EventRecorder
 from informers.redaction import redact, redact_record
 from informers.tracing import configured_tracer
 from leaderelection import NotLeading, bucket_of

@@ -180,6 +180,7 @@ class _LogHandler(logging.Handler):
 @contextmanager
 def _logging_to(world: World) -> Iterator[None]:
     logging.getLogger("pysedna").setLevel(logging.INFO)
+    logging.getLogger("informers.record").setLevel(logging.INFO)
     logging.root.addHandler(handler := _LogHandler(world))
     try:
         yield

@@ -8,7 +8,7 @@ from typing import Any
 
 from informers.errors import ForbiddenError
 from informers.objects.timestamps import rfc3339
-from informers.record.correlator import EventRecord
+from informers.record import EventRecord
 from pysedna.controller import ControllerStatus
 from pysedna.sedna.edge.claims import NodeStatus
 from pysedna.sedna.status.manager_view import NodeCache, events_of, server_of
