@@ -13,6 +13,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
+from informers.cache.status import InformerMetricsProvider
 from workqueue.fork import after_fork
 
 if TYPE_CHECKING:
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
     from informers.cache.status import InformerStatus
     from informers.transport.transport import RequestTrace
 
-__all__ = ["PrometheusMetricsProvider", "RequestMetrics", "EventMetrics"]
+__all__ = ["InformerMetricsProvider", "PrometheusEventMetrics", "PrometheusInformerMetrics", "PrometheusRequestMetrics"]
 
 _Labels = tuple[str, ...]
 
@@ -32,8 +33,8 @@ _SECONDS = (0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0, 60.0)
 _BYTES = (64.0, 256.0, 512.0, 1024.0, 4096.0, 16384.0, 65536.0, 262144.0, 1048576.0, 4194304.0, 16777216.0)
 
 
-class RequestMetrics:
-    """Counts a client's requests: ``Client.from_kubeconfig(on_request=RequestMetrics(registry))``.
+class PrometheusRequestMetrics:
+    """Counts a client's requests: ``Client.from_kubeconfig(on_request=PrometheusRequestMetrics(registry))``.
 
     The names are client-go's: `rest_client_requests_total` by `code` (``<error>`` if there was no response),
     `method` and `host`; `rest_client_request_duration_seconds`, `rest_client_request_size_bytes` and
@@ -78,8 +79,8 @@ class RequestMetrics:
         return requests, *(histogram.labels(method, host) for histogram in (self._seconds, self._sent, self._received))
 
 
-class EventMetrics:
-    """Counts recorded events: ``EventBroadcaster(client, on_result=EventMetrics(registry))``.
+class PrometheusEventMetrics:
+    """Counts recorded events: ``EventBroadcaster(client, on_result=PrometheusEventMetrics(registry))``.
 
     The metric is `pysedna_events_total` by `result`; see `informers.record.EventBroadcaster` for the results.
 
@@ -98,7 +99,7 @@ class EventMetrics:
         self._events.labels(result).inc()
 
 
-class PrometheusMetricsProvider:
+class PrometheusInformerMetrics:
     """Reports informers to a `prometheus_client` registry. Pass it to an informer or to a factory as `metrics`.
 
     By `name` (of the informer): `informer_synced`, `informer_objects`, `informer_queued_items`,
@@ -121,13 +122,16 @@ class PrometheusMetricsProvider:
         self._lock = threading.Lock()
         self._informers: list[Callable[[], Callable[[], InformerStatus] | None]] = []
         self.registry.register(self)
-        after_fork(self, PrometheusMetricsProvider._after_fork)
+        after_fork(self, PrometheusInformerMetrics._after_fork)
 
     def _after_fork(self) -> None:
         self._lock = threading.Lock()
 
     def informer(self, status: Callable[[], InformerStatus]) -> None:
-        """Start reporting an informer. Keeps only a weak reference to it."""
+        """Start reporting an informer. Called by the informer.
+
+        :param status: the method `status` of the informer, to which only a weak reference is kept
+        """
         with self._lock:
             self._informers.append(weakref.WeakMethod(status))
 

@@ -33,7 +33,7 @@ from leaderelection.errors import (
 )
 from leaderelection.leadership import ElectionEvent, ElectionEventType, Leadership
 from leaderelection.lock import Lock
-from leaderelection.metrics import MetricsProvider
+from leaderelection.metrics import ElectorMetricsProvider
 from leaderelection.release_watcher import ReleaseWatcher
 from leaderelection.reporter import Reporter, describe
 from workqueue.clock import Clock
@@ -101,7 +101,7 @@ class LeaderElector:
         name: str = "",
         clock: Clock | None = None,
         rng: random.Random | None = None,
-        metrics: MetricsProvider | None = None,
+        metrics: ElectorMetricsProvider | None = None,
     ) -> None:
         if not isinstance(config, Config):
             raise ElectionConfigError(f"config must be a leaderelection.Config, not {config!r}")

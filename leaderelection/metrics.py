@@ -1,6 +1,6 @@
 """Prometheus metrics of leader election, under the names that client-go uses, where it has them.
 
-`prometheus_client` is imported only when a `PrometheusMetricsProvider` is created.
+`prometheus_client` is imported only when a `PrometheusElectorMetrics` is created.
 """
 
 from __future__ import annotations
@@ -12,34 +12,46 @@ from leaderelection.errors import FailureReason
 if TYPE_CHECKING:
     from prometheus_client import CollectorRegistry
 
-__all__ = ["ElectorMetrics", "MetricsProvider", "PrometheusMetricsProvider"]
+__all__ = ["ElectorMetrics", "ElectorMetricsProvider", "PrometheusElectorMetrics"]
 
 
 class ElectorMetrics(Protocol):
     """Receives the metrics of one elector. Called from any of its threads."""
 
     def leading(self, leads: bool) -> None:
-        """Report whether the elector is leading; called at each change, and once at creation."""
+        """Report whether the elector is leading; called at each change, and once at creation.
+
+        :param leads: True if this process is the leader
+        """
 
     def slow_path(self) -> None:
         """Report that a leader had to read the lock in order to renew it."""
 
     def attempt_failed(self, reason: FailureReason) -> None:
-        """Report a failed attempt to acquire or renew the lock."""
+        """Report a failed attempt to acquire or renew the lock.
+
+        :param reason: why the attempt failed
+        """
 
     def margin(self, seconds: float) -> None:
-        """Report `Config.margin` with the longest stall of this term: how late the elector's thread woke up."""
+        """Report `Config.margin` with the longest stall of this term: how late the elector's thread woke up.
+
+        :param seconds: the margin less the stall; negative if two leaders can overlap
+        """
 
 
-class MetricsProvider(Protocol):
+class ElectorMetricsProvider(Protocol):
     """Creates the metrics of each elector."""
 
     def elector(self, name: str) -> ElectorMetrics:
-        """Return the metrics of the elector `name`."""
+        """Return the metrics of an elector.
+
+        :param name: the name of the elector
+        """
 
 
-class PrometheusMetricsProvider:
-    """Exports metrics with the label `name`.
+class PrometheusElectorMetrics:
+    """Exports the metrics of electors with the label `name`. Pass it to a `LeaderElector` as `metrics`.
 
     `leader_election_master_status` and `leader_election_slowpath_total` are those of client-go.
     `leader_election_failed_attempts_total` has the label `reason`, a `FailureReason`. `leader_election_margin_seconds`
@@ -80,7 +92,10 @@ class PrometheusMetricsProvider:
         )
 
     def elector(self, name: str) -> ElectorMetrics:
-        """See `MetricsProvider.elector`."""
+        """Return the metrics of an elector. Called by the elector.
+
+        :param name: the value of the label `name`
+        """
         status, slow_path = self._status.labels(name), self._slow_path.labels(name)
         failed = {reason: self._failed.labels(name, reason.value) for reason in FailureReason}
         remaining = self._margin

@@ -8,7 +8,7 @@ from functools import partial
 
 from leaderelection.errors import FailureReason, LockConflict, LockError
 from leaderelection.leadership import ElectionEvent, ElectionEventType
-from leaderelection.metrics import ElectorMetrics, MetricsProvider
+from leaderelection.metrics import ElectorMetrics, ElectorMetricsProvider
 
 _log = logging.getLogger(__name__)
 
@@ -23,7 +23,7 @@ class Reporter:
         *,
         on_event: Callable[[ElectionEvent], None] | None,
         on_new_leader: Callable[[str], None] | None,
-        metrics: MetricsProvider | None,
+        metrics: ElectorMetricsProvider | None,
     ) -> None:
         self._name = name
         self._identity = identity

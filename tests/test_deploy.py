@@ -20,7 +20,7 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from informers import Client, yaml
-from informers.metrics import RequestMetrics
+from informers.metrics import PrometheusRequestMetrics
 from pysedna.cli import cli
 from pysedna.cli.edge_options import EdgeOptions
 from pysedna.cli.manager import load_controllers
@@ -193,7 +193,7 @@ def exported() -> Iterator[set[str]]:
     registry = ProcessRegistry()
     with (
         LocalCluster(nodes=["edge-0"]) as cluster,
-        Client.from_kubeconfig(cluster.kubeconfig, on_request=RequestMetrics(registry)) as client,
+        Client.from_kubeconfig(cluster.kubeconfig, on_request=PrometheusRequestMetrics(registry)) as client,
     ):
         cluster.install_crds(crds())
         leases = client.resource("coordination.k8s.io/v1", "Lease")

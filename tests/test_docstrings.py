@@ -20,12 +20,15 @@ import pytest
 
 PUBLIC_MODULES = [
     "workqueue",
+    "workqueue.metrics",
     "workqueue.testing",
     "informers",
+    "informers.metrics",
     "informers.record",
     "informers.redaction",
     "informers.yaml",
     "leaderelection",
+    "leaderelection.metrics",
     "leaderelection.sim",
     "qrm",
     "qrm.bpf",

@@ -1,7 +1,7 @@
 """Prometheus metrics of work queues, under the names that client-go uses.
 
 A queue reports only durations; counters and gauges are read from its `statistics()` at each scrape, so they cost
-nothing in between. `prometheus_client` is imported only when a `PrometheusMetricsProvider` is created.
+nothing in between. `prometheus_client` is imported only when a `PrometheusQueueMetrics` is created.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from prometheus_client import CollectorRegistry
     from prometheus_client.metrics_core import Metric
 
-__all__ = ["MetricsProvider", "PrometheusMetricsProvider", "QueueMetrics"]
+__all__ = ["QueueMetricsProvider", "PrometheusQueueMetrics", "QueueMetrics"]
 
 _BUCKETS = tuple(10.0**exponent for exponent in range(-8, 4))
 
@@ -26,23 +26,30 @@ class QueueMetrics(Protocol):
     """Receives the durations that one queue reports. Called from any thread, without the queue's lock held."""
 
     def observe_queue_duration(self, seconds: float) -> None:
-        """Report how long an item was queued: from when it was added or due, if that is later, until `get`."""
+        """Report how long an item was queued: from when it was added or due, if that is later, until `get`.
+
+        :param seconds: the duration, on the clock of the queue
+        """
 
     def observe_work_duration(self, seconds: float) -> None:
-        """Report how long an item was processed: from `get` until `done`."""
+        """Report how long an item was processed: from `get` until `done`.
 
-
-class MetricsProvider(Protocol):
-    """Creates the metrics of each queue that has a name."""
-
-    def queue(self, name: str, statistics: Callable[[], Statistics]) -> QueueMetrics:
-        """Start to export the metrics of the queue `name`.
-
-        `statistics` is a bound method of the queue: keep only a weak reference, or the queue is never freed.
+        :param seconds: the duration, on the clock of the queue
         """
 
 
-class PrometheusMetricsProvider:
+class QueueMetricsProvider(Protocol):
+    """Creates the metrics of each queue that has a name."""
+
+    def queue(self, name: str, statistics: Callable[[], Statistics]) -> QueueMetrics:
+        """Start to export the metrics of a queue.
+
+        :param name: the name of the queue
+        :param statistics: a bound method of the queue: keep only a weak reference, or the queue is never freed.
+        """
+
+
+class PrometheusQueueMetrics:
     """Exports metrics to a `prometheus_client` registry, with the names and the label `name` that client-go uses:
 
     `workqueue_depth`, `workqueue_adds_total`, `workqueue_queue_duration_seconds`, `workqueue_work_duration_seconds`,
@@ -83,7 +90,11 @@ class PrometheusMetricsProvider:
         self.registry.register(self)
 
     def queue(self, name: str, statistics: Callable[[], Statistics]) -> QueueMetrics:
-        """See `MetricsProvider.queue`."""
+        """Start to export the metrics of a queue. Called by the queue.
+
+        :param name: the value of the labels
+        :param statistics: the method `statistics` of the queue, to which only a weak reference is kept
+        """
         with self._lock:
             self._sources.setdefault(name, _Source()).add(statistics)
         values = [name] * len(self._labels)

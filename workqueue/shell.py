@@ -17,7 +17,7 @@ from typing import Generic, TypeVar
 
 from workqueue.clock import Clock, MonotonicClock, validate_seconds
 from workqueue.core import Entry, QueueState, Statistics, require_hashable
-from workqueue.metrics import MetricsProvider, QueueMetrics
+from workqueue.metrics import QueueMetrics, QueueMetricsProvider
 from workqueue.rate_limiters import ItemExponentialFailureRateLimiter, RateLimiter, UsageAware
 
 _log = logging.getLogger(__name__)
@@ -38,7 +38,7 @@ class QueueShell(ABC, Generic[T]):
         *,
         rate_limiter: RateLimiter[T] | None = None,
         clock: Clock | None = None,
-        metrics: MetricsProvider | None = None,
+        metrics: QueueMetricsProvider | None = None,
         max_priority_age: float | None = 30.0,
     ) -> None:
         self.name = name

@@ -14,7 +14,7 @@ from informers.cache.indexer import IndexFunction
 from informers.cache.lister import Lister
 from informers.cache.reflector_core import ReflectorConfig
 from informers.cache.shared_informer import SharedInformer
-from informers.cache.status import MetricsProvider
+from informers.cache.status import InformerMetricsProvider
 from informers.cache.wait_for_sync import wait_for_sync
 from informers.errors import InformerStopped
 from informers.list_watch import ListWatch
@@ -83,7 +83,7 @@ class SharedInformerFactory:
     :param field_selector: the default for informers, such as ``"spec.nodeName=edge-1"``
     :param resync: seconds after which handlers receive every object again, unless they set their own period; 0 for
         never
-    :param metrics: exports the status, such as `informers.metrics.PrometheusMetricsProvider`
+    :param metrics: exports the status, such as `informers.metrics.PrometheusInformerMetrics`
     :param reflector_config: page size, watch timeouts and backoff
     :param clock: measures resyncs and waits; for tests
     """
@@ -96,7 +96,7 @@ class SharedInformerFactory:
         label_selector: Labels = None,
         field_selector: Fields = None,
         resync: float = 0.0,
-        metrics: MetricsProvider | None = None,
+        metrics: InformerMetricsProvider | None = None,
         reflector_config: ReflectorConfig | None = None,
         clock: Clock | None = None,
     ) -> None:

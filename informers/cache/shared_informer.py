@@ -39,7 +39,7 @@ from informers.cache.process_deltas import apply_batch
 from informers.cache.reflector import Reflector
 from informers.cache.reflector_core import ReflectorConfig
 from informers.cache.sink import QueueSink
-from informers.cache.status import InformerStatus, MetricsProvider
+from informers.cache.status import InformerMetricsProvider, InformerStatus
 from informers.cache.wait_for_sync import LOG_INTERVAL, ChangeSignal
 from informers.errors import (
     FIFOClosed,
@@ -93,7 +93,7 @@ class SharedInformer:
         fast.
     :param transform: applied to each object before it is cached; must be fast and keep the key
     :param name: for messages, threads and metrics
-    :param metrics: exports the status, such as `informers.metrics.PrometheusMetricsProvider`
+    :param metrics: exports the status, such as `informers.metrics.PrometheusInformerMetrics`
     :param reflector_config: page size, watch timeouts and backoff
     :param clock: measures resyncs and waits; for tests
     :param request_timeout: seconds for opening a watch or for one page of a list, which may take longer while it makes
@@ -111,7 +111,7 @@ class SharedInformer:
         indexers: Mapping[str, IndexFunction] | None = None,
         transform: Transform | None = None,
         name: str = "",
-        metrics: MetricsProvider | None = None,
+        metrics: InformerMetricsProvider | None = None,
         reflector_config: ReflectorConfig | None = None,
         request_timeout: float = 60.0,
         clock: Clock | None = None,

@@ -81,11 +81,14 @@ class InformerStatus:
     unfinished: tuple[str, ...]
 
 
-class MetricsProvider(Protocol):
+class InformerMetricsProvider(Protocol):
     """The interface to which an informer reports when it is created."""
 
     def informer(self, status: Callable[[], InformerStatus]) -> None:
-        """Start reporting an informer. `status` is a bound method of it: keep only a weak reference."""
+        """Start reporting an informer.
+
+        :param status: a bound method of the informer: keep only a weak reference, or the informer is never freed
+        """
 
 
 _REPEAT_LOG = 60.0

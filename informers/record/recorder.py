@@ -97,7 +97,7 @@ class EventBroadcaster:
     :param client: writes the events; the broadcaster does not close it
     :param host: the node that the events name as their source, for a program that runs on each node
     :param on_result: called once per event with "created", "patched", "held_back" (rate limited), "dropped" or
-        "failed", such as `informers.metrics.EventMetrics`; must not block
+        "failed", such as `informers.metrics.PrometheusEventMetrics`; must not block
     :param size: how many events of each type may wait to be written; further events are dropped
     :raises ValueError: `size` is less than 1
     """

@@ -166,12 +166,12 @@ class ManagerOptions:
 
     def run(self, setup: Callable[[Manager], object]) -> None:
         """Create a manager, let `setup` add the controllers, and run it until SIGTERM or Ctrl-C."""
-        from informers.metrics import RequestMetrics
+        from informers.metrics import PrometheusRequestMetrics
         from pysedna.controller import LeaderElection, LeadershipLost, Manager, ShutdownTimeout
         from pysedna.controller.reconcile.metrics import ProcessRegistry
 
         registry = ProcessRegistry()
-        count = RequestMetrics(registry)
+        count = PrometheusRequestMetrics(registry)
         with (
             one_line_errors(),
             connect(self.kubeconfig, self.context, qps=self.qps, burst=self.burst, on_request=count) as client,

@@ -152,7 +152,7 @@ def command(
         raise click.UsageError("--evict-below cannot be used with --pods or --enable-oom-priority=false")
     set_up_logging(log_level)
 
-    from informers.metrics import EventMetrics
+    from informers.metrics import PrometheusEventMetrics
     from informers.record import EventBroadcaster
     from pysedna.controller.manager.health import Check, HealthServer
     from pysedna.controller.reconcile.metrics import CollectorRegistry
@@ -183,7 +183,7 @@ def command(
         else:
             client = stack.enter_context(connect(kubeconfig, context))
             node_name = node_name or _host_name()
-            events = EventBroadcaster(client, host=node_name, on_result=EventMetrics(registry))
+            events = EventBroadcaster(client, host=node_name, on_result=PrometheusEventMetrics(registry))
             events.start()
             stack.callback(events.stop, 2.0)
             pods = ApiPods(client, node_name, ceilings)

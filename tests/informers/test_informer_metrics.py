@@ -6,7 +6,7 @@ import gc
 
 import pytest
 
-from informers.metrics import PrometheusMetricsProvider
+from informers.metrics import PrometheusInformerMetrics
 from tests.informers.events import pod
 from tests.informers.testing.fake_list_watch import FakeListWatch
 
@@ -14,7 +14,7 @@ pytest.importorskip("prometheus_client")
 
 
 def test_a_scrape_shows_the_informers_numbers(informers):
-    provider = PrometheusMetricsProvider()
+    provider = PrometheusInformerMetrics()
 
     def value(name, **labels):
         return provider.registry.get_sample_value(name, {"name": "pods", **labels})
@@ -46,7 +46,7 @@ def test_a_scrape_shows_the_informers_numbers(informers):
 def test_informers_of_one_name_are_summed_and_dead_ones_are_dropped():
     from informers import SharedInformer
 
-    provider = PrometheusMetricsProvider()
+    provider = PrometheusInformerMetrics()
     made = [SharedInformer(FakeListWatch(), name="pods", metrics=provider) for _ in range(2)]
     for informer in made:
         informer._indexer.add(pod("a"))

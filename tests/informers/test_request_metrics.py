@@ -3,7 +3,7 @@
 from prometheus_client import CollectorRegistry
 
 from informers import RequestTrace
-from informers.metrics import RequestMetrics
+from informers.metrics import PrometheusRequestMetrics
 
 
 def trace(status=200, verb="get", error=""):
@@ -14,7 +14,7 @@ def trace(status=200, verb="get", error=""):
 
 def test_attempts_are_counted_by_code_and_timed_by_method():
     registry = CollectorRegistry()
-    metrics = RequestMetrics(registry)
+    metrics = PrometheusRequestMetrics(registry)
     for request in (trace(), trace(), trace(429), trace(None, error="refused"), trace(verb="list")):
         metrics(request)
 
@@ -30,4 +30,4 @@ def test_attempts_are_counted_by_code_and_timed_by_method():
 
 
 def test_two_clients_may_have_registries_of_their_own():
-    assert RequestMetrics().registry is not RequestMetrics().registry
+    assert PrometheusRequestMetrics().registry is not PrometheusRequestMetrics().registry

@@ -20,7 +20,7 @@ from leaderelection import (
     WorkerFailed,
     WorkerStuck,
 )
-from leaderelection.metrics import PrometheusMetricsProvider
+from leaderelection.metrics import PrometheusElectorMetrics
 from tests.leaderelection.arena import Arena
 from tests.leaderelection.faulty_lock import FaultyLock
 from workqueue.testing import FakeClock
@@ -433,7 +433,7 @@ def test_check_fails_if_a_worker_outlives_its_lease(arena: Arena, lock: FaultyLo
 
 
 def test_metrics_show_who_leads_and_slow_renewals(arena: Arena, lock: FaultyLock) -> None:
-    provider = PrometheusMetricsProvider()
+    provider = PrometheusElectorMetrics()
     one = arena.candidate("a", name="mine", metrics=provider)
 
     def read(name: str) -> float | None:

@@ -9,7 +9,7 @@ import pytest
 
 from leaderelection import Config, ElectionEvent, FailureReason, LockError, Record
 from leaderelection.core import ElectorCore, Version
-from leaderelection.metrics import PrometheusMetricsProvider
+from leaderelection.metrics import PrometheusElectorMetrics
 from tests.leaderelection.arena import Arena
 from tests.leaderelection.faulty_lock import FaultyLock
 from workqueue.testing import FakeClock
@@ -65,7 +65,7 @@ def test_a_throttled_leader_keeps_its_lease_and_sends_fewer_requests(arena: Aren
 
 
 def test_failed_attempts_are_counted_and_reported_by_reason(arena: Arena, lock: FaultyLock) -> None:
-    provider = PrometheusMetricsProvider()
+    provider = PrometheusElectorMetrics()
     lock.fail_next("get", LockError("no", reason=FailureReason.FORBIDDEN))
     lock.fail_next("get", ValueError("odd"))
     one = arena.candidate("a", name="mine", metrics=provider).start()
@@ -115,7 +115,7 @@ def test_a_lease_taken_by_another_process_is_not_blamed_on_an_earlier_error(aren
 
 
 def test_the_margin_shrinks_by_the_longest_stall_of_the_process(arena: Arena) -> None:
-    provider = PrometheusMetricsProvider()
+    provider = PrometheusElectorMetrics()
     one = arena.candidate("a", name="mine", metrics=provider).start()
     assert one.started.wait(LONG)
 
@@ -148,7 +148,7 @@ def test_the_margin_does_not_shrink_by_the_time_that_a_callback_takes(
             clock.advance(100)
             reported.set()
 
-    provider = PrometheusMetricsProvider()
+    provider = PrometheusElectorMetrics()
     one = arena.candidate("a", name="mine", metrics=provider)
     one.events = SimpleNamespace(append=report)
     one.finish.clear()

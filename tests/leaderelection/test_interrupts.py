@@ -9,7 +9,7 @@ from collections.abc import Callable
 import pytest
 
 from leaderelection import LeaderElector, Leadership, WorkerStuck
-from leaderelection.metrics import PrometheusMetricsProvider
+from leaderelection.metrics import PrometheusElectorMetrics
 from tests.leaderelection.faulty_lock import FaultyLock
 from workqueue.testing import FakeClock
 
@@ -19,7 +19,7 @@ LONG = 20.0
 def test_an_interrupt_stops_the_worker_releases_the_lock_and_leaves_no_thread(
     lock: FaultyLock, living_threads: Callable[[], list[str]]
 ) -> None:
-    provider = PrometheusMetricsProvider()
+    provider = PrometheusElectorMetrics()
 
     class Interrupting(FakeClock):
         def wait(self, condition: threading.Condition, timeout: float | None) -> bool:

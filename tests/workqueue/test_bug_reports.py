@@ -13,7 +13,7 @@ import pytest
 
 from tests.workqueue.background import Background
 from workqueue import BucketRateLimiter, NotProcessing, ShutDown, WorkQueue
-from workqueue.metrics import PrometheusMetricsProvider
+from workqueue.metrics import PrometheusQueueMetrics
 from workqueue.testing import FakeClock
 
 # -- the end
@@ -49,7 +49,7 @@ def test_the_last_done_wakes_a_drain_although_getters_wait_too(background: Backg
 
 def test_a_queue_has_no_thread_that_could_outlive_it(living_threads: Callable[[], list[str]]) -> None:
     """kubernetes#135072: ShutDown returns while a goroutine of the queue goes on."""
-    queue: WorkQueue[str] = WorkQueue("q", metrics=PrometheusMetricsProvider())
+    queue: WorkQueue[str] = WorkQueue("q", metrics=PrometheusQueueMetrics())
     queue.add("a")
     queue.add_after("b", 3600)
     queue.get()
@@ -180,7 +180,7 @@ def test_items_of_the_initial_list_run_although_the_queue_is_never_empty(clock: 
 
 def test_depth_is_one_time_series_for_all_priorities() -> None:
     """controller-runtime#3396: a time series for each priority there ever was."""
-    provider = PrometheusMetricsProvider()
+    provider = PrometheusQueueMetrics()
     queue: WorkQueue[int] = WorkQueue("q", metrics=provider)
     for number in range(1000):
         queue.add(number, priority=number)

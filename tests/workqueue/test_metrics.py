@@ -11,7 +11,7 @@ import pytest
 from prometheus_client import CollectorRegistry, Gauge, generate_latest
 
 from workqueue import AsyncWorkQueue, WorkQueue
-from workqueue.metrics import PrometheusMetricsProvider
+from workqueue.metrics import PrometheusQueueMetrics
 from workqueue.testing import FakeClock
 
 
@@ -24,7 +24,7 @@ class Reader:
 
 
 def test_the_metric_values_match_client_go(clock: FakeClock) -> None:
-    provider = PrometheusMetricsProvider()
+    provider = PrometheusQueueMetrics()
     read = Reader(provider.registry)
     queue: WorkQueue[str] = WorkQueue("q", clock=clock, metrics=provider)
     assert (read("adds_total"), read("depth")) == (0, 0)
@@ -56,7 +56,7 @@ def test_the_metric_values_match_client_go(clock: FakeClock) -> None:
 
 
 def test_the_async_queue_reports_how_long_items_waited(clock: FakeClock) -> None:
-    provider = PrometheusMetricsProvider()
+    provider = PrometheusQueueMetrics()
     queue: AsyncWorkQueue[int] = AsyncWorkQueue("q", clock=clock, metrics=provider)
     for item in range(3):
         queue.add(item)
@@ -67,7 +67,7 @@ def test_the_async_queue_reports_how_long_items_waited(clock: FakeClock) -> None
 
 
 def test_counters_include_earlier_queues_of_the_same_name() -> None:
-    provider = PrometheusMetricsProvider()
+    provider = PrometheusQueueMetrics()
     read = Reader(provider.registry)
     for count in (1, 2, 3):
         queue: WorkQueue[str] = WorkQueue("q", metrics=provider)
@@ -79,7 +79,7 @@ def test_counters_include_earlier_queues_of_the_same_name() -> None:
 
 def test_seven_metrics_are_exported_with_a_name_label() -> None:
     registry = CollectorRegistry()
-    provider = PrometheusMetricsProvider(registry)
+    provider = PrometheusQueueMetrics(registry)
     assert provider.registry is registry
     queue: WorkQueue[str] = WorkQueue("q", metrics=provider)
     queue.add("a")
@@ -97,7 +97,7 @@ def test_seven_metrics_are_exported_with_a_name_label() -> None:
 
 
 def test_a_queue_without_a_name_is_not_reported() -> None:
-    provider = PrometheusMetricsProvider()
+    provider = PrometheusQueueMetrics()
     queue: WorkQueue[str] = WorkQueue(metrics=provider)
     queue.add("a")
     queue.done(queue.get())
@@ -105,7 +105,7 @@ def test_a_queue_without_a_name_is_not_reported() -> None:
 
 
 def test_queues_of_one_name_are_summed_and_a_deleted_one_keeps_its_counters() -> None:
-    provider = PrometheusMetricsProvider()
+    provider = PrometheusQueueMetrics()
     read = Reader(provider.registry)
     first: WorkQueue[str] = WorkQueue("q", metrics=provider)
     second: WorkQueue[str] = WorkQueue("q", metrics=provider)
@@ -120,7 +120,7 @@ def test_queues_of_one_name_are_summed_and_a_deleted_one_keeps_its_counters() ->
 
 
 def test_two_providers_live_side_by_side() -> None:
-    providers = [PrometheusMetricsProvider(), PrometheusMetricsProvider()]
+    providers = [PrometheusQueueMetrics(), PrometheusQueueMetrics()]
     queues: list[WorkQueue[str]] = [WorkQueue("q", metrics=provider) for provider in providers]
     queues[0].add("a")
     assert [Reader(provider.registry)("adds_total") for provider in providers] == [1, 0]
@@ -132,7 +132,7 @@ def test_the_package_does_not_import_prometheus_client() -> None:
 
 
 def test_a_scrape_may_ask_for_metrics_by_their_names() -> None:
-    provider = PrometheusMetricsProvider()
+    provider = PrometheusQueueMetrics()
     queue: WorkQueue[str] = WorkQueue("q", metrics=provider)
     queue.add("a")
     scraped = generate_latest(provider.registry.restricted_registry(["workqueue_depth"]))
@@ -144,16 +144,16 @@ def test_metric_names_that_are_already_registered_are_refused() -> None:
     registry = CollectorRegistry()
     Gauge("workqueue_depth", "somebody else's", registry=registry)
     with pytest.raises(ValueError, match="workqueue_depth"):
-        PrometheusMetricsProvider(registry)
+        PrometheusQueueMetrics(registry)
     assert [metric.name for metric in registry.collect()] == ["workqueue_depth"]
 
 
 def test_a_provider_is_unregistered_with_all_its_names() -> None:
-    provider = PrometheusMetricsProvider()
+    provider = PrometheusQueueMetrics()
     queue: WorkQueue[str] = WorkQueue("q", metrics=provider)
     queue.add("a")
     queue.done(queue.get())
     assert len(list(provider.registry.collect())) == 7
     provider.registry.unregister(provider)
     assert not list(provider.registry.collect())
-    PrometheusMetricsProvider(provider.registry)
+    PrometheusQueueMetrics(provider.registry)

@@ -16,7 +16,7 @@ import pytest
 
 from tests.workqueue.background import Background
 from workqueue import GetTimeout, ItemExponentialFailureRateLimiter, ShutDown, WorkQueue
-from workqueue.metrics import PrometheusMetricsProvider
+from workqueue.metrics import PrometheusQueueMetrics
 from workqueue.testing import FakeClock
 
 ENDINGS = ["shut_down", "shut_down_with_drain"]
@@ -31,7 +31,7 @@ class Metrics:
     """What a scrape shows of the queue `q`."""
 
     def __init__(self) -> None:
-        self.provider = PrometheusMetricsProvider()
+        self.provider = PrometheusQueueMetrics()
 
     def __call__(self, name: str) -> float | None:
         return self.provider.registry.get_sample_value(f"workqueue_{name}", {"name": "q"})

@@ -23,7 +23,7 @@ from informers import ObjectKey
 from informers.record import EventRecorder
 from informers.record.correlator import EventType
 from leaderelection import NotLeading
-from leaderelection.metrics import MetricsProvider
+from leaderelection.metrics import ElectorMetricsProvider
 from leaderelection.shards import SHARDED
 from pysedna.controller.arguments import expect
 from pysedna.controller.errors import LeadershipLost
@@ -86,7 +86,7 @@ class Campaign:
         on_elected: Callable[[], None] = lambda: None,
         on_failure: Callable[[BaseException], None],
         recorder: EventRecorder,
-        metrics: MetricsProvider | None = None,
+        metrics: ElectorMetricsProvider | None = None,
     ) -> None:
         self._lease = leaderelection.LeaseLock(client, settings.lock)
         self.identity = settings.identity or new_identity()

@@ -20,12 +20,11 @@ from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, Unpack, overload
 from informers import Event, Object, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory
 from informers.cache.wait_for_sync import by_reason
 from informers.key import as_key
-from informers.metrics import EventMetrics
-from informers.metrics import PrometheusMetricsProvider as InformerMetrics
+from informers.metrics import PrometheusEventMetrics, PrometheusInformerMetrics
 from informers.objects.models import Kind, kind_of
 from informers.record import EventBroadcaster, EventRecord, EventRecorder
 from leaderelection import NotLeading
-from leaderelection.metrics import PrometheusMetricsProvider as ElectionMetrics
+from leaderelection.metrics import PrometheusElectorMetrics
 from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
 from pysedna.controller.children.marks import Adopt
 from pysedna.controller.children.owned import check_owns
@@ -69,7 +68,7 @@ from pysedna.controller.webhooks.webhook import FailurePolicy, Webhook
 from workqueue import Clock, MonotonicClock, RateLimiter, WorkQueue
 from workqueue.clock import Deadline, validate_delay
 from workqueue.fork import after_fork
-from workqueue.metrics import PrometheusMetricsProvider as QueueMetrics
+from workqueue.metrics import PrometheusQueueMetrics
 
 if TYPE_CHECKING:
     from informers import Client
@@ -174,7 +173,7 @@ class Manager:
         self.informers = SharedInformerFactory(
             client,
             namespace=namespaces,
-            metrics=InformerMetrics(registry=self.registry),
+            metrics=PrometheusInformerMetrics(registry=self.registry),
             reflector_config=reflector_config,
         )
         self._clock = clock if clock is not None else MonotonicClock()
@@ -200,7 +199,7 @@ class Manager:
         self._leaders = RunnableGroup(f"{name}-leaders", self._on_failure)
         self._members = RunnableGroup(f"{name}-members", self._on_failure)  # what works on a share of the keys
         self._sharding: Sharding | None = None
-        self._events = EventBroadcaster(client, on_result=EventMetrics(self.registry))
+        self._events = EventBroadcaster(client, on_result=PrometheusEventMetrics(self.registry))
         self._campaign: Campaign | None = None
         self._monitor: CatchUpMonitor | None = None
         if leader_election is not None:
@@ -220,7 +219,7 @@ class Manager:
                 on_elected=self._catch_up,
                 on_failure=self._inbox.put,
                 recorder=self.recorder(name),
-                metrics=ElectionMetrics(registry=self.registry),
+                metrics=PrometheusElectorMetrics(registry=self.registry),
             )
             if leader_election.sharded:
                 self._sharding = Sharding(
@@ -228,7 +227,7 @@ class Manager:
                 )
                 self._members.add(self._sharding)
         self._metrics = ControllerMetrics(self.registry)
-        self._queue_metrics = QueueMetrics(registry=self.registry, labels=("name", "controller"))
+        self._queue_metrics = PrometheusQueueMetrics(registry=self.registry, labels=("name", "controller"))
         self._checks: dict[str, dict[str, Check]] = {
             "healthz": {"ping": _ping},
             "readyz": {"caches": self._check_caches},

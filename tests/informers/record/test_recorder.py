@@ -8,7 +8,7 @@ import pytest
 
 from informers import Client, Object
 from informers.errors import ForbiddenError
-from informers.metrics import EventMetrics
+from informers.metrics import PrometheusEventMetrics
 from informers.record import EventBroadcaster
 from pysedna.controller.reconcile.metrics import CollectorRegistry
 from pysedna.testing import FakeClient, FakeRecorder
@@ -25,7 +25,7 @@ def test_a_full_queue_drops_events_of_that_type_without_blocking_and_warns_once(
 ) -> None:
     registry = CollectorRegistry()
     with Client.from_url("http://127.0.0.1:9") as client:
-        broadcaster = EventBroadcaster(client, on_result=EventMetrics(registry), size=3)
+        broadcaster = EventBroadcaster(client, on_result=PrometheusEventMetrics(registry), size=3)
         recorder = broadcaster.recorder("tester")
         for number in range(10):
             recorder.event(subject, "Normal", "Flood", str(number))

@@ -16,7 +16,7 @@ from tests.workqueue.testing.adapter import QueueAdapter
 from tests.workqueue.testing.waiting import ThreadCall, WatchedClock
 from workqueue.aio import AsyncWorkQueue
 from workqueue.errors import GetTimeout, NotProcessing, ShutDown, UnknownItem
-from workqueue.metrics import PrometheusMetricsProvider
+from workqueue.metrics import PrometheusQueueMetrics
 from workqueue.queue import WorkQueue
 from workqueue.rate_limiters import ItemExponentialFailureRateLimiter
 from workqueue.testing import FakeClock
@@ -47,7 +47,7 @@ class CommonAdapter(QueueAdapter):
 
     def __init__(self, make: Callable[..., Any], clock: FakeClock, max_priority_age: float | None) -> None:
         self.clock = clock
-        self._provider = PrometheusMetricsProvider()
+        self._provider = PrometheusQueueMetrics()
         self.queue = make(
             NAME,
             clock=clock,
