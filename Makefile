@@ -32,13 +32,16 @@ COMPILE_BPF = $(CLANG) -target bpfel -O2 -g -Wall -Werror -fdebug-compilation-di
 # Some tests start many interpreters: without bytecode each would compile every module again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help demo demo-llm test-llm test test-all soak kube test-kube test-releases test-e2e bench coverage format lint docs protocol bpf check-bpf dist clean
+.PHONY: help demo demo-controller demo-llm test-llm test test-all soak kube test-kube test-releases test-e2e bench coverage format lint docs protocol bpf check-bpf dist clean
 
 help:  ## what can be made
-	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | awk -F '\t' '{printf "  make %-10s %s\n", $$1, $$2}'
+	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | awk -F '\t' '{printf "  make %-15s %s\n", $$1, $$2}'
 
 demo: $(VENV)/.installed-demo  ## run Sedna jobs on the embedded cluster and check each step
 	$(BIN)/pysedna demo $(DEMO_ARGS)
+
+demo-controller: $(INSTALLED)  ## run a controller made of informers, a work queue and an elector on the embedded cluster
+	$(BIN)/python examples/sample_controller/demo.py
 
 demo-llm: $(LLM_VENV)/.installed  ## serve two language models at the edge and in the cloud; needs 8 GB of disk
 	$(LLM_VENV)/bin/python examples/language_models/run.py build/language-models

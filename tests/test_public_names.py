@@ -20,7 +20,7 @@ ROOT = Path(__file__).parent.parent
 REFERENCE = "".join(page.read_text() for page in sorted((ROOT / "docs/reference").glob("*.rst")))
 PUBLIC_MODULES = re.findall(r"automodule:: (\S+)(?<!errors)$", REFERENCE, re.MULTILINE)
 FRONT_DOORS = {"pysedna", "pysedna.testing"}
-SINGLE_PACKAGE_EXAMPLES = ("pod_watcher.py", "work_queue.py")
+LOW_LEVEL_EXAMPLES = {"pod_watcher.py", "sample_controller", "work_queue.py"}
 COUNTERPARTS = {
     # workqueue
     "AsyncWorkQueue": "workqueue.TypedRateLimitingInterface",
@@ -126,7 +126,7 @@ def test_the_tutorial_the_scaffold_and_the_operators_import_only_from_the_front_
     others = [
         f"{file.relative_to(ROOT)} imports {module}"
         for file in files
-        if file.name not in SINGLE_PACKAGE_EXAMPLES
+        if LOW_LEVEL_EXAMPLES.isdisjoint(file.relative_to(ROOT).parts)
         for module in re.findall(r"^ *(?:from|import) ([\w.]+)", file.read_text(), re.MULTILINE)
         if module.partition(".")[0] in PACKAGES and module not in FRONT_DOORS
         if not (file.parent.name == "batch_inference" and module.startswith("pysedna.sedna."))
