@@ -1,6 +1,7 @@
 """Every example runs with one command, as a user starts it, and ends when it is asked to."""
 
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -45,6 +46,13 @@ def read_until(process: subprocess.Popen[str], wanted: Sequence[str]) -> list[st
         if all(any(text in line for line in lines) for text in wanted):
             return lines
     raise AssertionError(f"the example ended without {wanted}: {''.join(lines)}")
+
+
+def test_the_index_links_to_every_example() -> None:
+    links = re.findall(r"\]\(([^)]+)\)", (EXAMPLES / "README.md").read_text())
+    examples = {path.name for path in EXAMPLES.iterdir() if path.name[0] not in "._"} - {"README.md"}
+    assert examples - {link.partition("/")[0] for link in links} == set()
+    assert [link for link in links if not (EXAMPLES / link).exists()] == []
 
 
 def test_the_work_queue_example_deduplicates_retries_and_drains() -> None:
