@@ -82,10 +82,10 @@ func play(h history) []answer {
 // useClientGo makes the queues that a rate limiting queue makes itself, because the innermost one is needed at the end.
 func (p *player) useClientGo(limiter limiter) {
 	basic := workqueue.NewTypedWithConfig(workqueue.TypedQueueConfig[string]{
-		Name: "replay", Clock: p.clock, QueueMetricsProvider: &p.metrics,
+		Name: "replay", Clock: p.clock, MetricsProvider: &p.metrics,
 	})
 	delaying := workqueue.NewTypedDelayingQueueWithConfig(workqueue.TypedDelayingQueueConfig[string]{
-		Name: "replay", Clock: p.clock, QueueMetricsProvider: &p.metrics, Queue: basic,
+		Name: "replay", Clock: p.clock, MetricsProvider: &p.metrics, Queue: basic,
 	})
 	p.TypedRateLimitingInterface = workqueue.NewTypedRateLimitingQueueWithConfig(
 		limiter.build(), workqueue.TypedRateLimitingQueueConfig[string]{DelayingQueue: delaying})
