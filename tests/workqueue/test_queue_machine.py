@@ -9,11 +9,11 @@ import pytest
 from hypothesis import settings
 from hypothesis.stateful import run_state_machine_as_test
 
-from tests.workqueue.testing.adapter import QueueAdapter, QueueCapabilities
-from tests.workqueue.testing.adapters import AsyncWorkQueueAdapter, WorkQueueAdapter
-from tests.workqueue.testing.machine import queue_machine
 from workqueue.core import QueueState
 from workqueue.errors import NotProcessing, UnknownItem
+from workqueue.testing.adapter import QueueAdapter, QueueCapabilities
+from workqueue.testing.adapters import AsyncWorkQueueAdapter, WorkQueueAdapter
+from workqueue.testing.machine import queue_machine
 
 MAX_AGE = 6.0
 

@@ -3,7 +3,7 @@
 from hypothesis import Phase, settings
 from hypothesis.stateful import run_state_machine_as_test
 
-from tests.workqueue.testing.model import Queued, QueueModel
+from workqueue.testing.model import Queued, QueueModel
 
 
 class HandedOutTwice(QueueModel):

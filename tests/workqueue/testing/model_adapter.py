@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Generic, TypeVar
 
-from tests.workqueue.testing.adapter import QueueAdapter
-from tests.workqueue.testing.model import QueueModel
+from workqueue.testing.adapter import QueueAdapter
+from workqueue.testing.model import QueueModel
 
 R = TypeVar("R")
 

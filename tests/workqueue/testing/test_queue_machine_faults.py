@@ -10,13 +10,13 @@ from dataclasses import replace
 import pytest
 from hypothesis.errors import Flaky
 
-from tests.workqueue.testing.adapters import AsyncWorkQueueAdapter, WorkQueueAdapter
 from tests.workqueue.testing.faults import find
-from tests.workqueue.testing.machine import RuleBroken, queue_machine
-from tests.workqueue.testing.model import QueueModel
 from tests.workqueue.testing.model_adapter import ModelAdapter
 from workqueue import Statistics, WorkQueue
 from workqueue.aio import AsyncWorkQueue
+from workqueue.testing.adapters import AsyncWorkQueueAdapter, WorkQueueAdapter
+from workqueue.testing.machine import RuleBroken, queue_machine
+from workqueue.testing.model import QueueModel
 
 pytestmark = pytest.mark.slow  # all together; it is the kit that is tested, not the interpreter
 

@@ -7,8 +7,8 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any, Generic, TypeVar
 
-from tests.workqueue.testing.adapter import Call
-from workqueue.testing import FakeClock
+from workqueue.testing.adapter import Call
+from workqueue.testing.clock import FakeClock
 
 T = TypeVar("T")
 

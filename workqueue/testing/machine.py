@@ -18,10 +18,10 @@ from typing import Any, ClassVar
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
 
-from tests.workqueue.testing.adapter import Call, QueueAdapter, QueueCapabilities, check_adapter
-from tests.workqueue.testing.model import QueueModel, exponential
-from tests.workqueue.testing.waiting import wait_until_finished
 from workqueue.core import AGEING_INTERVAL
+from workqueue.testing.adapter import Call, QueueAdapter, QueueCapabilities, check_adapter
+from workqueue.testing.model import QueueModel, exponential
+from workqueue.testing.waiting import wait_until_finished
 
 ITEMS = range(5)
 WAITING_GETS = 3

@@ -12,14 +12,14 @@ from collections.abc import Callable, Coroutine, Mapping
 from dataclasses import asdict
 from typing import Any, Generic, TypeVar
 
-from tests.workqueue.testing.adapter import QueueAdapter
-from tests.workqueue.testing.waiting import ThreadCall, WatchedClock
 from workqueue.aio import AsyncWorkQueue
 from workqueue.errors import GetTimeout, NotProcessing, ShutDown, UnknownItem
 from workqueue.metrics import PrometheusQueueMetrics
 from workqueue.queue import WorkQueue
 from workqueue.rate_limiters import ItemExponentialFailureRateLimiter
-from workqueue.testing import FakeClock
+from workqueue.testing.adapter import QueueAdapter
+from workqueue.testing.clock import FakeClock
+from workqueue.testing.waiting import ThreadCall, WatchedClock
 
 NAME = "machine"
 METRICS = (
