@@ -12,8 +12,8 @@ from typing import Any
 
 import pytest
 
+from informers.testing import FakeListWatch
 from pysedna.testing import BinariesMissingError, FakeClient, LocalCluster
-from tests.informers.testing.fake_list_watch import FakeListWatch
 
 ROOT = Path(__file__).parent.parent.parent
 DOCUMENTS = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]

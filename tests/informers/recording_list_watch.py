@@ -8,8 +8,8 @@ from typing import Any
 
 from informers import ObjectKey, ObjectList
 from informers.key import as_key
-from tests.informers.testing.fake_list_watch import FakeListWatch, Verb
-from tests.informers.testing.fake_watch import FakeWatch, bookmark
+from informers.testing.fake_list_watch import FakeListWatch, Verb
+from informers.testing.fake_watch import FakeWatch, bookmark
 
 _NOT_RECORDED = ("timeout", "allow_bookmarks")
 

@@ -7,8 +7,8 @@ import gc
 import pytest
 
 from informers.metrics import PrometheusInformerMetrics
+from informers.testing import FakeListWatch
 from tests.informers.events import pod
-from tests.informers.testing.fake_list_watch import FakeListWatch
 
 pytest.importorskip("prometheus_client")
 

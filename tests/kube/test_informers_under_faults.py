@@ -20,8 +20,8 @@ import pytest
 from informers import Client, Object, ReflectorConfig, SharedInformer
 from informers.cache.backoff import BackoffConfig
 from informers.errors import InformersError
+from informers.testing import HistoryChecker
 from pysedna.testing import ControlPlane
-from tests.informers.testing.history_checker import HistoryChecker
 from tests.kube.serving_certificate import serving_certificate
 from tests.support.waiting import TIMEOUT, eventually
 

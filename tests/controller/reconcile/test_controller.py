@@ -13,6 +13,7 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from informers import InformerStopped, ObjectKey, SharedInformer, Timeout
+from informers.testing import FakeListWatch
 from leaderelection import NotLeading
 from pysedna.controller import Cancelled, Context, Controller, Watch
 from pysedna.controller.context import context_of
@@ -20,7 +21,6 @@ from pysedna.controller.reconcile.metrics import ControllerMetrics
 from pysedna.controller.reconcile.runtime import Runtime
 from pysedna.controller.reconcile.watches import own_key
 from pysedna.testing import FakeClient
-from tests.informers.testing.fake_list_watch import FakeListWatch
 from tests.support.waiting import TIMEOUT, eventually
 from workqueue import WorkQueue
 from workqueue.testing import FakeClock

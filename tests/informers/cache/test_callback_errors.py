@@ -8,9 +8,9 @@ import threading
 import pytest
 
 from informers import BackoffConfig, ReflectorConfig, SharedInformer, SharedInformerFactory
+from informers.testing import FakeListWatch
 from pysedna.testing import FakeClient
 from tests.informers.events import pod
-from tests.informers.testing.fake_list_watch import FakeListWatch
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
 

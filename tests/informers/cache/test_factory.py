@@ -8,8 +8,8 @@ import pytest
 
 from informers import InformerStopped, Object, SharedInformerFactory, SyncTimeout
 from informers.errors import SelectorError
+from informers.testing import FakeListWatch
 from tests.informers.events import pod
-from tests.informers.testing.fake_list_watch import FakeListWatch
 
 pytestmark = pytest.mark.usefixtures("no_stray_threads")
 

@@ -13,9 +13,9 @@ import threading
 import pytest
 
 from informers import Client, ReflectorConfig, SharedInformer
+from informers.testing import HistoryChecker
 from tests.informers.events import pod
 from tests.informers.recording_list_watch import RecordingListWatch
-from tests.informers.testing.history_checker import HistoryChecker
 
 
 def test_watches_that_end_on_time_are_not_logged(informers, caplog):

@@ -44,9 +44,8 @@ from informers.errors import (
     ServerTimeoutError,
     TooManyRequestsError,
 )
+from informers.testing import Fault, HistoryChecker
 from tests.informers.recording_list_watch import RecordingListWatch
-from tests.informers.testing.fake_list_watch import Fault
-from tests.informers.testing.history_checker import HistoryChecker
 from tests.support.threads import Threads
 from workqueue.testing import FakeClock
 

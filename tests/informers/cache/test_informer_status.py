@@ -9,9 +9,9 @@ import pytest
 
 from informers import ReflectorConfig, SharedInformer, SyncTimeout, wait_for_sync
 from informers.errors import ConnectionRefused, ForbiddenError, InternalError
+from informers.testing import Fault
 from tests.informers.events import pod
 from tests.informers.recording_list_watch import RecordingListWatch
-from tests.informers.testing.fake_list_watch import Fault
 from tests.support.waiting import eventually
 
 QUIET = ReflectorConfig(_watch_timeout=(600.0, 600.0), watch_list=True)

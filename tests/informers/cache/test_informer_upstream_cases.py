@@ -15,9 +15,9 @@ import pytest
 from informers import BackoffConfig, InformerStopped, Object, Reflector, ReflectorConfig
 from informers.errors import InternalError
 from informers.rest.decoder import ObjectDecoder
+from informers.testing import HistoryChecker, assert_cache_matches
 from tests.informers.events import pod
 from tests.informers.recording_list_watch import RecordingListWatch
-from tests.informers.testing.history_checker import HistoryChecker, assert_cache_matches
 from workqueue.testing import FakeClock
 
 FAST = ReflectorConfig(backoff=BackoffConfig(base=0.001, cap=0.01), _short_watch=0.0, watch_list=True)

@@ -15,9 +15,9 @@ from informers.errors import (
     NotFoundError,
     ServerTimeoutError,
 )
+from informers.testing import Fault
 from tests.informers.events import pod
 from tests.informers.recording_list_watch import RecordingListWatch
-from tests.informers.testing.fake_list_watch import Fault
 from workqueue.testing import FakeClock
 
 

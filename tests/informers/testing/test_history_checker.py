@@ -7,9 +7,8 @@ import threading
 import pytest
 
 from informers import Event, EventType, Reason
+from informers.testing import FakeListWatch, HistoryChecker, assert_cache_matches
 from tests.informers.events import pod
-from tests.informers.testing.fake_list_watch import FakeListWatch
-from tests.informers.testing.history_checker import HistoryChecker, assert_cache_matches
 
 WATCH, RELIST, RESYNC = Reason.WATCH, Reason.RELIST, Reason.RESYNC
 

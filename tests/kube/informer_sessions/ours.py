@@ -9,7 +9,7 @@ from typing import Any
 from informers import Client, Event, EventType, ReflectorConfig, SharedInformer
 from informers.cache.backoff import BackoffConfig
 from informers.cache.event import Reason
-from tests.informers.testing.history_checker import HistoryChecker
+from informers.testing import HistoryChecker
 from tests.kube.informer_sessions.history import Played, Shown
 from tests.kube.informer_sessions.script import MARKER, Script
 

@@ -11,7 +11,7 @@ from informers.errors import ExpiredError
 from informers.key import ObjectKey
 from informers.list_watch import WatchEvent, WatchStream
 from informers.objects.object import Object
-from tests.informers.testing.version_log import Revision
+from informers.testing.version_log import Revision
 from workqueue.clock import Clock
 
 _SLOW = 1.0

@@ -25,8 +25,8 @@ from informers.errors import (
 from informers.key import ObjectKey, as_key
 from informers.list_watch import ListWatch, ObjectList
 from informers.objects.object import Object
-from tests.informers.testing.fake_watch import FakeWatch, bookmark
-from tests.informers.testing.version_log import Revision, VersionLog, WriteType
+from informers.testing.fake_watch import FakeWatch, bookmark
+from informers.testing.version_log import Revision, VersionLog, WriteType
 from workqueue.clock import Clock, MonotonicClock
 
 Verb = Literal["list", "watch"]
