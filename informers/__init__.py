@@ -1,7 +1,7 @@
 """Kubernetes clients, and caches of objects that follow an API server.
 
 A `SharedInformer` (usually from a `SharedInformerFactory`) lists and watches one kind, keeps an indexed cache of its
-objects and notifies handlers of changes. Errors are in `informers.errors`.
+objects and notifies handlers of changes. Errors are in `informers.errors`, test helpers in `informers.testing`.
 
 .. code-block:: python
 

@@ -1,7 +1,8 @@
 """The interface between a reflector and its source: list, watch, and the values that they return.
 
-`Resource.list_watch` implements it over HTTP. A `ListWatch` covers one kind in one scope (namespace and selectors).
-Its methods block until the response arrives, and raise `ApiError` or `TransportError`.
+`Resource.list_watch` implements it over HTTP, `informers.testing.FakeListWatch` in memory. A `ListWatch` covers one
+kind in one scope (namespace and selectors). Its methods block until the response arrives, and raise `ApiError` or
+`TransportError`.
 """
 
 from __future__ import annotations

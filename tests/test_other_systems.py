@@ -44,7 +44,7 @@ sys.modules.update(dict.fromkeys(["fcntl", "pty", "termios", "pwd", "grp", "reso
 }
 COMMAND_LINE = "from pysedna.cli import main; main()"
 LIBRARIES = """
-import pysedna.admission, pysedna.testing
+import informers.testing, pysedna.admission, pysedna.testing
 from informers import Client
 from leaderelection.clock import BootClock
 from pysedna.controller import Manager

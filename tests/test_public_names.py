@@ -34,6 +34,7 @@ COUNTERPARTS = {
     "parallelize": "workqueue.ParallelizeUntil",
     # informers
     "DeltaFIFO": "cache.DeltaFIFO",
+    "FakeListWatch": "framework.FakeControllerSource",
     "Impersonation": "rest.ImpersonationConfig",
     "NAMESPACE_INDEX": "cache.NamespaceIndex",
     "Reflector": "cache.Reflector",
