@@ -9,7 +9,7 @@ import pytest
 from hypothesis import settings
 from hypothesis.stateful import run_state_machine_as_test
 
-from workqueue.core import QueueState
+from workqueue.core import AGEING_INTERVAL, QueueState
 from workqueue.errors import NotProcessing, UnknownItem
 from workqueue.testing.adapter import QueueAdapter, QueueCapabilities
 from workqueue.testing.adapters import AsyncWorkQueueAdapter, WorkQueueAdapter
@@ -77,11 +77,21 @@ def test_the_core_passes_the_state_machine(examples: int) -> None:
 
 @EXAMPLES
 def test_the_blocking_queue_passes_the_state_machine(examples: int) -> None:
-    machine = queue_machine(WorkQueueAdapter, max_priority_age=MAX_AGE)
+    machine = queue_machine(lambda: WorkQueueAdapter(max_priority_age=MAX_AGE), max_priority_age=MAX_AGE)
     run_state_machine_as_test(machine, settings=settings(max_examples=examples, stateful_step_count=60))
 
 
 @EXAMPLES
 def test_the_asyncio_queue_passes_the_state_machine(examples: int) -> None:
-    machine = queue_machine(AsyncWorkQueueAdapter, max_priority_age=MAX_AGE)
+    machine = queue_machine(lambda: AsyncWorkQueueAdapter(max_priority_age=MAX_AGE), max_priority_age=MAX_AGE)
     run_state_machine_as_test(machine, settings=settings(max_examples=examples, stateful_step_count=60))
+
+
+@pytest.mark.parametrize("adapter", [WorkQueueAdapter, AsyncWorkQueueAdapter])
+def test_an_adapter_and_the_state_machine_agree_about_ageing_by_default(adapter: type[QueueAdapter]) -> None:
+    machine = queue_machine(adapter)()
+    try:
+        machine.add(0, priority=None)
+        machine.flood(1, seconds=40, count=2 * AGEING_INTERVAL)
+    finally:
+        machine.teardown()

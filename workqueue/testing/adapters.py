@@ -1,8 +1,6 @@
 """Adapters that let `queue_machine` test a `WorkQueue`, an `AsyncWorkQueue`, or a queue with the same interface.
 
-```python
-machine = queue_machine(lambda: WorkQueueAdapter(MyQueue), max_priority_age=6.0)
-```
+Each adapter creates its queue with a fake clock, a rate limiter whose delays start at one second, and metrics.
 """
 
 from __future__ import annotations
@@ -115,7 +113,7 @@ class WorkQueueAdapter(CommonAdapter):
     queue: WorkQueue[int]
 
     def __init__(
-        self, make: Callable[..., WorkQueue[int]] = WorkQueue, *, max_priority_age: float | None = 6.0
+        self, make: Callable[..., WorkQueue[int]] = WorkQueue, *, max_priority_age: float | None = None
     ) -> None:
         clock = WatchedClock()
         super().__init__(make, clock, max_priority_age)
@@ -175,7 +173,7 @@ class AsyncWorkQueueAdapter(CommonAdapter):
     queue: AsyncWorkQueue[int]
 
     def __init__(
-        self, make: Callable[..., AsyncWorkQueue[int]] = AsyncWorkQueue, *, max_priority_age: float | None = 6.0
+        self, make: Callable[..., AsyncWorkQueue[int]] = AsyncWorkQueue, *, max_priority_age: float | None = None
     ) -> None:
         super().__init__(make, FakeClock(), max_priority_age)
         self._loop = asyncio.new_event_loop()

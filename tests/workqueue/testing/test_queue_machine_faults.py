@@ -273,10 +273,10 @@ class UnwokenDrainOfTasks(AsyncWorkQueue[int]):
 @pytest.mark.parametrize("fault", WorkQueue.__subclasses__(), ids=lambda fault: fault.__name__)
 def test_the_state_machine_finds_a_bug_injected_into_the_blocking_queue(fault: type[WorkQueue[int]]) -> None:
     with pytest.raises((RuleBroken, Flaky)):  # Flaky: it was found, but not again when Hypothesis repeated the steps
-        find(queue_machine(lambda: WorkQueueAdapter(fault), max_priority_age=MAX_AGE, call_timeout=0.2), 300)
+        find(queue_machine(lambda: WorkQueueAdapter(fault), call_timeout=0.2), 300)
 
 
 @pytest.mark.parametrize("fault", AsyncWorkQueue.__subclasses__(), ids=lambda fault: fault.__name__)
 def test_the_state_machine_finds_a_bug_injected_into_the_asyncio_queue(fault: type[AsyncWorkQueue[int]]) -> None:
     with pytest.raises(RuleBroken):
-        find(queue_machine(lambda: AsyncWorkQueueAdapter(fault), max_priority_age=MAX_AGE, call_timeout=0.0), 300)
+        find(queue_machine(lambda: AsyncWorkQueueAdapter(fault), call_timeout=0.0), 300)
