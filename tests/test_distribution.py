@@ -12,7 +12,10 @@ from pysedna.localcluster import LocalCluster
 from tests.support.waiting import TIMEOUT
 
 ROOT = Path(__file__).parent.parent
-PACKAGES = "workqueue informers leaderelection qrm pysedna.controller pysedna.sedna.jobs pysedna.testing"
+PACKAGES = """
+workqueue workqueue.testing informers informers.testing leaderelection qrm
+pysedna.controller pysedna.sedna.jobs pysedna.testing
+"""
 
 
 @pytest.mark.slow

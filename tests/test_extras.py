@@ -9,6 +9,7 @@ import pytest
 
 from informers.extras import needs_extra
 
+ROOT = Path(__file__).parents[1]
 WITHOUT_EXTRAS = """
 import sys
 optional = "aiohttp cel_expr_python google grpc hypothesis jsonpatch jsonschema kubernetes numpy rattler rich"
@@ -27,7 +28,8 @@ for package in sys.argv[1:]:
 
 def run_without_extras(code: str, arguments: list[str], home: Path) -> subprocess.CompletedProcess[str]:
     command = [sys.executable, "-c", WITHOUT_EXTRAS + code, *arguments]
-    return subprocess.run(command, cwd=home, env={"HOME": str(home)}, capture_output=True, text=True, check=False)
+    environment = {"HOME": str(home), "PYTHONPATH": str(ROOT)}
+    return subprocess.run(command, cwd=home, env=environment, capture_output=True, text=True, check=False)
 
 
 @pytest.mark.slow
@@ -63,9 +65,8 @@ def test_importing_a_missing_optional_package_in_a_controller_names_the_extra(tm
 
 
 def test_a_package_can_be_imported_or_names_its_extra(tmp_path: Path) -> None:
-    root = Path(__file__).parents[1]
-    files = [file for marker in root.glob("*/py.typed") for file in marker.parent.rglob("__init__.py")]
-    packages = [".".join(file.parent.relative_to(root).parts) for file in files]
+    files = [file for marker in ROOT.glob("*/py.typed") for file in marker.parent.rglob("__init__.py")]
+    packages = [".".join(file.parent.relative_to(ROOT).parts) for file in files]
     result = run_without_extras(IMPORT_PACKAGES, [*packages, "pysedna.sedna.testing.local_controller"], tmp_path)
     assert result.stderr == ""
     refused = set(result.stdout.split())
@@ -81,3 +82,8 @@ def test_only_the_fake_client_of_the_test_tools_needs_an_extra(tmp_path: Path) -
 def test_a_missing_module_of_our_own_is_not_blamed_on_an_extra() -> None:
     with pytest.raises(ModuleNotFoundError, match="No module named"), needs_extra("demo", "the demo"):
         __import__("qrm.absent")
+
+
+def test_only_the_state_machine_of_the_queue_tools_needs_hypothesis(tmp_path: Path) -> None:
+    result = run_without_extras("from workqueue.testing import FakeClock, QueueAdapter, queue_machine", [], tmp_path)
+    assert result.stderr.endswith("queue_machine needs hypothesis: run pip install hypothesis\n")

@@ -1,8 +1,8 @@
 """Work queues for controllers, with deduplication, delays, rate limits and priorities.
 
 Use `WorkQueue` with threads and `AsyncWorkQueue` with asyncio; `workqueue.core` holds the rules of both as a pure state
-machine. `workqueue.metrics` exports Prometheus metrics; `workqueue.testing` has a fake clock. The package needs
-only the standard library.
+machine. `workqueue.metrics` exports Prometheus metrics; `workqueue.testing` has a fake clock, and a state machine
+that checks any queue. The queues need only the standard library.
 
 .. code-block:: python
 

@@ -11,9 +11,7 @@ from hypothesis.stateful import run_state_machine_as_test
 
 from workqueue.core import AGEING_INTERVAL, QueueState
 from workqueue.errors import NotProcessing, UnknownItem
-from workqueue.testing.adapter import QueueAdapter, QueueCapabilities
-from workqueue.testing.adapters import AsyncWorkQueueAdapter, WorkQueueAdapter
-from workqueue.testing.machine import queue_machine
+from workqueue.testing import AsyncWorkQueueAdapter, QueueAdapter, QueueCapabilities, WorkQueueAdapter, queue_machine
 
 MAX_AGE = 6.0
 

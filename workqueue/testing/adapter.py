@@ -1,7 +1,7 @@
 """`QueueAdapter`, through which the test tools use a queue, and `QueueCapabilities`, which describes what it supports.
 
-Adapters return plain values instead of raising, since every queue has its own exceptions. `adapters.py` has the
-adapters for our queues.
+Adapters return plain values instead of raising, since every queue has its own exceptions. `workqueue.testing.adapters`
+has the adapters for the queues of this package.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ T_co = TypeVar("T_co", covariant=True)
 
 
 class Call(Protocol[T_co]):
-    """A call that runs in another thread or task."""
+    """A call to the queue that may wait, and therefore runs in another thread or task."""
 
     def finished(self, timeout: float) -> bool:
         """Wait up to `timeout` real seconds for the call to end. Returns True if it has.
@@ -160,9 +160,10 @@ class QueueAdapter(ABC):
         raise _lacks(self, "start_drain")
 
     def numbers(self) -> Mapping[str, float]:
-        """Return the queue's own statistics, with any of the names of `QueueModel.numbers`.
+        """Return the queue's own statistics, which are compared with the expected values. By default there are none.
 
-        By default there are none, and none are compared.
+        A key is a field of `workqueue.Statistics`, such as ``"ready"``, or the name of one of client-go's metrics, such
+        as ``"workqueue_depth"``.
         """
         return {}
 

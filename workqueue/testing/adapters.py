@@ -168,6 +168,9 @@ class AsyncWorkQueueAdapter(CommonAdapter):
     """Adapter for an `AsyncWorkQueue`, or for the queue that `make` returns when called with the same arguments.
 
     It has its own event loop, which runs in the calling thread during calls of the adapter.
+
+    :param make: a class or factory with the parameters of `AsyncWorkQueue`
+    :param max_priority_age: seconds, passed to the queue; give `queue_machine` the same value
     """
 
     queue: AsyncWorkQueue[int]

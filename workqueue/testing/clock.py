@@ -13,8 +13,6 @@ from workqueue.clock import Clock, validate_delay, validate_seconds
 if TYPE_CHECKING:
     import asyncio
 
-__all__ = ["FakeClock"]
-
 
 class _Sleeper:
     def __init__(self, since: float, timeout: float, wake: Callable[[], None]) -> None:

@@ -48,9 +48,10 @@ def queue_machine(
 
     :param make_adapter: returns an adapter with a new, empty queue for each example, such as the adapter's class
     :param capabilities: the features that the queue supports; by default all those of `WorkQueue`
-    :param max_priority_age: the setting of the queue; None if it has no ageing. A few seconds test most
-    :param retry_delay: returns the delay of the queue's rate limiter for a number of earlier failures; by default it is
-        exponential from 1 s to 1000 s
+    :param max_priority_age: the setting of the queue in seconds, or None if the queue has no ageing. Choose a few
+        seconds, so that items often reach that age
+    :param retry_delay: returns the delay in seconds of the queue's rate limiter for a number of earlier failures; by
+        default the delay doubles from 1 s up to 1000 s
     :param call_timeout: real seconds to wait for a call that has to end
     :raises TypeError: on the first example, if the adapter lacks a method that the capabilities need
     """

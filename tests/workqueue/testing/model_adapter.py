@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Generic, TypeVar
 
-from workqueue.testing.adapter import QueueAdapter
+from workqueue.testing import QueueAdapter
 from workqueue.testing.model import QueueModel
 
 R = TypeVar("R")

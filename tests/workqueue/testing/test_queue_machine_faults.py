@@ -14,8 +14,7 @@ from tests.workqueue.testing.faults import find
 from tests.workqueue.testing.model_adapter import ModelAdapter
 from workqueue import Statistics, WorkQueue
 from workqueue.aio import AsyncWorkQueue
-from workqueue.testing.adapters import AsyncWorkQueueAdapter, WorkQueueAdapter
-from workqueue.testing.machine import RuleBroken, queue_machine
+from workqueue.testing import AsyncWorkQueueAdapter, RuleBroken, WorkQueueAdapter, queue_machine
 from workqueue.testing.model import QueueModel
 
 pytestmark = pytest.mark.slow  # all together; it is the kit that is tested, not the interpreter

@@ -11,8 +11,7 @@ from hypothesis.stateful import run_state_machine_as_test
 
 from tests.workqueue.testing.faults import HandedOutTwice, LastComesFirst, find
 from tests.workqueue.testing.model_adapter import ModelAdapter
-from workqueue.testing.adapter import QueueAdapter, QueueCapabilities
-from workqueue.testing.machine import RuleBroken, queue_machine
+from workqueue.testing import QueueAdapter, QueueCapabilities, RuleBroken, queue_machine
 from workqueue.testing.model import QueueModel
 
 MAX_AGE = 6.0
