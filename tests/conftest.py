@@ -21,8 +21,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from hypothesis import HealthCheck, settings
-from hypothesis.internal.conjecture import providers
 
 from informers import NotFoundError
 from pysedna.controller import Manager
@@ -36,25 +34,11 @@ from tests.support.ports import reserve_port
 from tests.support.request_time import RequestTime
 from tests.support.threads import Threads
 
-pytest_plugins = ["tests.support.browser", "tests.support.skips", "pysedna.pytest_plugin"]
+pytest_plugins = ["tests.support.browser", "tests.support.properties", "tests.support.skips", "pysedna.pytest_plugin"]
 collect_ignore = ["e2e"]  # boots a virtual machine, so it runs only when it is named
 
 NODES = ("node-1", "node-2")
 IN_OWN_PROCESS = "PYSEDNA_TEST_IN_OWN_PROCESS"
-
-# Every run tries the same examples, so a change is not blamed for what another draw would have found without it, and
-# no time limit depends on how busy the machine is. `make soak` tries new examples.
-settings.register_profile(
-    "repeatable", derandomize=True, database=None, deadline=None, suppress_health_check=[HealthCheck.too_slow]
-)
-settings.register_profile("random", settings.get_profile("repeatable"), derandomize=False, print_blob=True)
-settings.load_profile("repeatable")
-
-
-def pytest_sessionstart() -> None:
-    """Keep Hypothesis from drawing the constants of our modules: they depend on what earlier tests have imported."""
-    if settings().derandomize:
-        vars(providers)["is_local_module_file"] = lambda path: False
 
 
 def pytest_configure() -> None:
@@ -94,8 +78,9 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     """Run a test that is marked `own_process` in a new interpreter, which no other test has used."""
     if pyfuncitem.get_closest_marker("own_process") is None or IN_OWN_PROCESS in os.environ:
         return None
+    seed = pyfuncitem.config.getoption("hypothesis_seed")
     done = subprocess.run(
-        [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", pyfuncitem.nodeid],
+        [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", f"--hypothesis-seed={seed}", pyfuncitem.nodeid],
         cwd=pyfuncitem.config.rootpath,
         env={**os.environ, IN_OWN_PROCESS: "1", "PYTEST_ADDOPTS": ""},
         capture_output=True,

@@ -140,9 +140,7 @@ def test_scalars_have_valid_objects_which_can_be_decoded(
     assert check(control_plane, library, candidates) == len(candidates) - refused
 
 
-@settings(
-    max_examples=5, deadline=None, derandomize=True, phases=[Phase.generate], suppress_health_check=list(HealthCheck)
-)
+@settings(max_examples=5, phases=[Phase.generate], suppress_health_check=list(HealthCheck))
 @given(data=st.data())
 def test_valid_objects_of_generated_types_can_be_decoded(control_plane: ControlPlane, data: st.DataObject) -> None:
     library = data.draw(st.sampled_from([msgspec, pydantic, dataclasses]))

@@ -66,6 +66,7 @@ class StateAdapter(QueueAdapter):
 EXAMPLES = pytest.mark.parametrize("examples", [20, pytest.param(300, marks=pytest.mark.slow)])
 
 
+@pytest.mark.hypothesis
 @EXAMPLES
 def test_the_core_passes_the_state_machine(examples: int) -> None:
     can = QueueCapabilities(rate_limits=False, blocking=False, drain=False)
@@ -73,12 +74,14 @@ def test_the_core_passes_the_state_machine(examples: int) -> None:
     run_state_machine_as_test(machine, settings=settings(max_examples=examples, stateful_step_count=60))
 
 
+@pytest.mark.hypothesis
 @EXAMPLES
 def test_the_blocking_queue_passes_the_state_machine(examples: int) -> None:
     machine = queue_machine(lambda: WorkQueueAdapter(max_priority_age=MAX_AGE), max_priority_age=MAX_AGE)
     run_state_machine_as_test(machine, settings=settings(max_examples=examples, stateful_step_count=60))
 
 
+@pytest.mark.hypothesis
 @EXAMPLES
 def test_the_asyncio_queue_passes_the_state_machine(examples: int) -> None:
     machine = queue_machine(lambda: AsyncWorkQueueAdapter(max_priority_age=MAX_AGE), max_priority_age=MAX_AGE)

@@ -503,6 +503,8 @@ def test_the_machine_finds_a_planted_fault(
     monkeypatch: pytest.MonkeyPatch, target: str, fault: object, symptom: str
 ) -> None:
     monkeypatch.setattr(f"pysedna.controller.{target}", fault)
-    options = settings(max_examples=1000, stateful_step_count=20, phases=[Phase.generate], report_multiple_bugs=False)
+    options = settings(
+        max_examples=1000, stateful_step_count=20, phases=[Phase.generate], report_multiple_bugs=False, derandomize=True
+    )
     with pytest.raises(AssertionError, match=symptom):
         run_state_machine_as_test(Cluster, settings=options)

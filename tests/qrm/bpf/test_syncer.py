@@ -368,10 +368,12 @@ class Changes(RuleBasedStateMachine):
         }
 
 
+@pytest.mark.hypothesis
 def test_the_map_converges_and_no_live_container_loses_its_entry() -> None:
     run_state_machine_as_test(Changes, settings=settings(max_examples=50, stateful_step_count=30))
 
 
+@pytest.mark.hypothesis
 def test_a_real_pinned_map_converges_too(bpffs: str) -> None:
     class OnTheKernel(Changes):
         def make_maps(self) -> PinnedMaps:

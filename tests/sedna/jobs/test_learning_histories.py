@@ -162,6 +162,7 @@ class History:
 
 @pytest.mark.parametrize("kind", ["IncrementalLearningJob", "LifelongLearningJob"])
 @pytest.mark.slow
+@pytest.mark.hypothesis
 def test_a_job_always_advances_from_round_to_round(learning_scene: NewScene, kind: str) -> None:
     @settings(
         max_examples=int(os.environ.get("JOBS_EXAMPLES", "2")),

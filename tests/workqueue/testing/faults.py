@@ -20,6 +20,6 @@ class LastComesFirst(QueueModel):
 
 
 def find(machine: type, examples: int) -> None:
-    """Run without shrinking: only whether something is found matters."""
-    how = settings(max_examples=examples, stateful_step_count=80, phases=[Phase.generate])
+    """Run without shrinking, and always with the same examples: another seed might miss a planted fault."""
+    how = settings(max_examples=examples, stateful_step_count=80, phases=[Phase.generate], derandomize=True)
     run_state_machine_as_test(machine, settings=how)

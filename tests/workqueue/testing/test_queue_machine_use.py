@@ -30,7 +30,7 @@ def test_a_failure_shows_a_short_sequence_of_steps() -> None:
         priorities=False, delays=False, rate_limits=False, cancel=False, blocking=False, drain=False
     )
     machine = queue_machine(lambda: Silent(HandedOutTwice, None), capabilities=can)
-    how = settings(stateful_step_count=20, phases=[Phase.generate, Phase.shrink])
+    how = settings(stateful_step_count=20, phases=[Phase.generate, Phase.shrink], derandomize=True)
     with pytest.raises(RuleBroken) as failure:
         run_state_machine_as_test(machine, settings=how)
     story = str(failure.value).splitlines()
