@@ -10,6 +10,8 @@ PYTEST_ARGS ?=
 DEMO_ARGS ?=
 BENCH_ARGS ?=
 SOAK_ARGS ?=
+# The seed of `make test-properties`; a new one if this is empty.
+SEED ?=
 # PyTorch gets its own environment, because no other target needs it.
 LLM_VENV ?= .venv-llm
 # The committed BPF objects come from Debian 12's clang-14, llvm-14 and libbpf-dev. Other versions produce other bytes.
@@ -24,6 +26,8 @@ CONTROL_PLANE := $(if $(wildcard $(KUBEBUILDER_ASSETS)/kube-controller-manager),
 PIP := $(BIN)/python -m pip --disable-pip-version-check install --quiet --constraint constraints.txt
 MYPY_FOR = $(BIN)/mypy --platform $(1) --cache-dir .mypy_cache/$(1) --no-warn-unreachable --no-warn-unused-ignores
 PYTEST = PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --numprocesses auto --dist worksteal
+# Arguments for echo that print NAME="value" for each of the variables $(1) that is set.
+SHOW = $(foreach name,$(1),$${$(name):+"$(name)=\"$$$(name)\""})
 BPF_SOURCES := $(wildcard qrm/bpf/*.bpf.c tests/qrm/bpf/*.bpf.c)
 # Compiles $$source into the file $(1). -g is for the BTF that CO-RE needs; DWARF is stripped, and all paths are relative.
 COMPILE_BPF = $(CLANG) -target bpfel -O2 -g -Wall -Werror -fdebug-compilation-dir=. -fno-addrsig -c $$source -o $(1) \
@@ -32,7 +36,7 @@ COMPILE_BPF = $(CLANG) -target bpfel -O2 -g -Wall -Werror -fdebug-compilation-di
 # Some tests start many interpreters: without bytecode each would compile every module again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help demo demo-controller demo-llm test-llm test test-all soak kube test-kube test-releases test-e2e bench coverage format lint docs protocol bpf check-bpf dist clean
+.PHONY: help demo demo-controller demo-llm test-llm test test-all test-properties soak kube test-kube test-releases test-e2e bench coverage format lint docs protocol bpf check-bpf dist clean
 
 help:  ## what can be made
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | awk -F '\t' '{printf "  make %-15s %s\n", $$1, $$2}'
@@ -55,8 +59,16 @@ test: $(INSTALLED)  ## run the tests, without those that take long or need a rea
 test-all: $(INSTALLED)  ## run every test that needs no real control plane
 	JOBS_EXAMPLES=15 $(PYTEST) --durations 20 -m "not kube" $(PYTEST_ARGS)
 
+test-properties: $(INSTALLED)  ## run all property tests with a new seed, or repeat a run (SEED=number)
+	@seed=$(or $(SEED),$$($(BIN)/python -c 'import secrets; print(secrets.randbits(32))')); \
+	echo "Running the property tests with seed $$seed"; \
+	$(PYTEST) -m hypothesis --hypothesis-seed=$$seed $(PYTEST_ARGS); status=$$?; \
+	echo "To repeat this run: make test-properties SEED=$$seed" $(call SHOW,JOBS_EXAMPLES CHILDREN_EXAMPLES PYTEST_ARGS); \
+	exit $$status
+
 soak: $(CONTROL_PLANE)  ## run the property tests with new seeds, then Sedna kinds, reconcilers and elections under faults (as root; SOAK_ARGS=1-1000)
-	JOBS_EXAMPLES=50 CHILDREN_EXAMPLES=2000 $(PYTEST) -m "(hypothesis or soak) and not kube" --hypothesis-profile random $(PYTEST_ARGS)
+	@$(MAKE) --no-print-directory test-properties JOBS_EXAMPLES=50 CHILDREN_EXAMPLES=2000
+	$(PYTEST) -m "soak and not kube" $(PYTEST_ARGS)
 	ALL_FAULTS=1 $(PYTEST) tests/examples/test_convergence.py tests/sedna/jobs/test_convergence.py $(PYTEST_ARGS)
 	$(BIN)/python -m tests.controller.histories $(SOAK_ARGS)
 	@$(BIN)/python -m tests.leaderelection.election_runs $(SOAK_ARGS)
