@@ -11,9 +11,11 @@ from types import ModuleType
 from typing import Any
 
 import pytest
+from hypothesis import settings
 
 from informers.testing import FakeListWatch
 from pysedna.testing import BinariesMissingError, FakeClient, LocalCluster
+from workqueue.testing import RuleBroken
 
 ROOT = Path(__file__).parent.parent.parent
 DOCUMENTS = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
@@ -158,6 +160,25 @@ def test_the_testing_guide_shows_tests_that_pass() -> None:
     shown["test_the_app_expires_after_a_minute"]()
     with LocalCluster() as cluster:
         shown["test_a_deleted_child_comes_back"](cluster)
+
+
+def run_queue_test(program: str, name: str) -> None:
+    """Run the test case `name` of a program on the page on work queues, always with the same examples."""
+    shown: dict[str, Any] = {"__name__": "example"}
+    exec(program, shown)
+    shown[name].settings = settings(shown[name].settings, derandomize=True)
+    shown[name]().runTest()
+
+
+@pytest.mark.slow
+def test_the_queues_that_are_shown_pass_the_state_machine_and_the_planted_bug_is_reported_as_shown() -> None:
+    page = (ROOT / "docs/concepts/workqueue.md").read_text()
+    subclass, small = python_blocks(page.partition("## Check your own queue")[2])
+    run_queue_test(subclass, "TestMyQueue")
+    run_queue_test(small, "TestSmallQueue")
+    with pytest.raises(RuleBroken) as failure:
+        run_queue_test(small.replace("self.pending.add(item)", "self.ready.append(item)"), "TestSmallQueue")
+    assert str(failure.value) in page
 
 
 @pytest.mark.parametrize("page", HOW_TOS, ids=lambda page: page.stem)
