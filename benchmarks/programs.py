@@ -57,11 +57,14 @@ class Programs:
     go: Program = Program()
 
     @classmethod
-    def install(cls, *, peers: bool) -> Programs:
+    def install(cls, *, python_peers: bool, go: bool) -> Programs:
         """Install what is not in the cache yet, which takes minutes the first time."""
         ours = _attempt(_install_pysedna)
-        others = [_attempt(_install_python_peers), _attempt(_build_go_peer)] if peers else []
-        return cls(ours if ours.path else cls().ours, *others)
+        return cls(
+            ours if ours.path else cls().ours,
+            _attempt(_install_python_peers) if python_peers else Program(),
+            _attempt(_build_go_peer) if go else Program(),
+        )
 
 
 def version(package: str) -> str:

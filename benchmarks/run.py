@@ -35,7 +35,8 @@ TABLES: dict[str, Callable[[Setting], Table]] = {
     "sedna": sedna.jobs,
     "busy": busy.compare,
 }
-WITH_PEERS = {"latency", "operators", "lists", "memory"}
+WITH_PYTHON_PEERS = {"latency", "operators"}
+WITH_GO = {"latency", "operators", "lists", "memory"}
 ROUNDS = 3
 PAGE, CHART = "internals/benchmarks.md", "images/benchmark.svg"
 CHARTED = ("latency", "operators")
@@ -64,12 +65,14 @@ TRIAL = "**This is a trial, which only checks that everything works. Its figures
 @click.option("--peers/--no-peers", default=True, help="Without peers, install nothing and measure only pysedna.")
 def main(names: tuple[str, ...], rounds: int, quick: bool, peers: bool) -> None:
     """Measure and print the tables."""
-    programs = Programs.install(peers=not WITH_PEERS.isdisjoint(names or TABLES)) if peers else Programs()
+    names = names or tuple(TABLES)
+    python_peers, go = not WITH_PYTHON_PEERS.isdisjoint(names), not WITH_GO.isdisjoint(names)
+    programs = Programs.install(python_peers=python_peers, go=go) if peers else Programs()
     is_trial = quick or not peers or rounds < ROUNDS
     results = ROOT / "build" / "benchmarks" / ("trial" if is_trial else "")
     results.mkdir(parents=True, exist_ok=True)
     tables = {}
-    for name in names or TABLES:
+    for name in names:
         table = tables[name] = measure(name, programs, rounds=1 if quick else rounds, quick=quick)
         (results / f"{name}.json").write_bytes(msgspec.json.encode(table))
         click.echo(table.markdown() + "\n")
