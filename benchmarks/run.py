@@ -15,6 +15,7 @@ import click
 import latency
 import lists
 import msgspec
+import official
 import operators
 import sedna
 import shards
@@ -32,17 +33,18 @@ TABLES: dict[str, Callable[[Setting], Table]] = {
     "shards": shards.compare,
     "lists": lists.compare,
     "memory": lists.memory,
+    "official": official.compare,
     "sedna": sedna.jobs,
     "busy": busy.compare,
 }
-WITH_PYTHON_PEERS = {"latency", "operators"}
+WITH_PYTHON_PEERS = {"latency", "operators", "official"}
 WITH_GO = {"latency", "operators", "lists", "memory"}
 ROUNDS = 3
 PAGE, CHART = "internals/benchmarks.md", "images/benchmark.svg"
 CHARTED = ("latency", "operators")
 
 INTRODUCTION = """
-`make bench` writes this page in about 16 minutes; do not edit it. It installs the other libraries into
+`make bench` writes this page in about 24 minutes; do not edit it. It installs the other libraries into
 `~/.cache/pysedna/benchmarks`, and keeps the figures of each round in `build/benchmarks`. To repeat only some tables,
 name them: `make bench BENCH_ARGS="latency lists"`. The others keep their figures and dates.
 

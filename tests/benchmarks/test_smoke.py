@@ -1,10 +1,14 @@
-"""pysedna's rows can be measured on a real control plane. No peer is installed, and no figure is judged."""
+"""pysedna's rows can be measured on a real control plane. No peer is installed, and no speed is judged."""
 
 from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
 
 import latency
+import official
 import operators
 import pytest
+import two_leaders
 from cluster import Cluster
 from peers.page import CRD
 from programs import Programs
@@ -41,3 +45,19 @@ def test_our_rows_are_measured_and_wrong_results_are_refused(setting: Setting) -
         assert not table.failed, table.markdown()
     requests = latency.measure(setting, operators.OURS, cluster.kubeconfig)[operators.REQUESTS]  # without the proxy
     assert round(requests) == 11  # a busy server counts a request late, or fails one
+
+
+def test_only_the_official_elector_keeps_working_on_a_silent_connection(setting: Setting) -> None:
+    programs = Programs(python_peers=setting.programs.ours)  # the tests have the official client too
+    table = official.compare(replace(setting, programs=programs))
+    assert not table.missing, table.markdown()
+    assert table.values(official.OFFICIAL, two_leaders.OLD_LEADER) == [pytest.approx(official.QUICK_SILENCE)]
+    assert min(table.values(official.OFFICIAL, two_leaders.TWO_LEADERS)) > 0
+    assert table.values(official.OURS, two_leaders.TWO_LEADERS) == [0]
+
+
+def test_a_candidate_that_crashes_fails_the_measurement_with_its_log(setting: Setting, tmp_path: Path) -> None:
+    script = tmp_path / "candidate.py"
+    script.write_text("raise SystemExit('no such module')")
+    with pytest.raises(RuntimeError, match=r"exited before the first candidate led.*\nno such module"):
+        two_leaders.measure(setting.cluster, 60, setting.programs.ours, str(script))
