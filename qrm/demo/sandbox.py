@@ -10,7 +10,7 @@ import selectors
 import signal
 import subprocess
 import sys
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from types import TracebackType
 from typing import Self
@@ -37,12 +37,15 @@ class Sandbox:
     def __init__(self, limit: int) -> None:
         try:
             memory = hierarchies(Path("/proc/self/mounts").read_text()).memory
-            self.root = f"{memory}/qrm-sandbox-{secrets.token_hex(4)}"
             with contextlib.ExitStack() as undo:
-                self._cleaner = _python("cleaner.py", self.root)
-                undo.callback(self._cleaner.communicate)
+                self.root = undo.enter_context(temporary_cgroup(memory))
                 _create(Path(self.root), limit)
-                undo.pop_all()
+                self._cgroup = undo.pop_all()
+        except FileNotFoundError as error:
+            raise QrmError(
+                "cannot create a cgroup with a memory limit: the memory controller is not available; check that "
+                "/sys/fs/cgroup is that of the host, and that the kernel was not started with cgroup_disable=memory"
+            ) from error
         except OSError as error:
             raise QrmError(
                 f"cannot create a cgroup with a memory limit: {error.strerror}; run this as root on Linux, outside of "
@@ -57,7 +60,7 @@ class Sandbox:
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        self._cleaner.communicate()
+        self._cgroup.close()
         for program in self._programs.values():
             program.wait()
             for stream in (program.stdin, program.stdout):
@@ -106,6 +109,20 @@ class Sandbox:
         except (FileNotFoundError, ProcessLookupError):
             return 0
         return pages * os.sysconf("SC_PAGE_SIZE") // MIB
+
+
+@contextlib.contextmanager
+def temporary_cgroup(hierarchy: str) -> Iterator[str]:
+    """Yield an unused path below `hierarchy`, at which the caller creates a cgroup.
+
+    The cgroup is removed with everything in it when the `with` block ends, or when this process is killed.
+    """
+    path = f"{hierarchy}/qrm-sandbox-{secrets.token_hex(4)}"
+    cleaner = _python("cleaner.py", path)
+    try:
+        yield path
+    finally:
+        cleaner.communicate()
 
 
 def annotations_for(priority: int) -> Mapping[str, str]:
