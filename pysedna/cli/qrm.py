@@ -78,7 +78,10 @@ _evict_below_option = click.option(
 @click.group("qrm", invoke_without_command=True, short_help="Have the kernel kill the least important pods first.")
 @config_option
 @click.option(
-    "--demo", is_flag=True, is_eager=True, help="Show in 20 seconds what a priority changes, and exit. Needs root."
+    "--demo",
+    is_flag=True,
+    is_eager=True,
+    help="Show in 20 seconds what a priority changes and what the pinned BPF map contains, and exit. Needs root.",
 )
 @_pod_options
 @ceiling_option

@@ -1,14 +1,19 @@
-"""The demo: four small programs share 200 MiB. First Linux alone decides who is killed, then the priorities count."""
+"""The demo: four small programs share 200 MiB. First Linux alone decides who is killed, then the priorities count.
+
+`pinned_map` has the third part, which shows the priorities in a BPF map.
+"""
 
 from __future__ import annotations
 
 import math
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from rich.console import Console
+from rich.text import Text
 
+from qrm.demo.pinned_map import show_pinned_map
 from qrm.demo.sandbox import MIB, Sandbox, annotations_for
 from qrm.demo.view import Row, View, live, plain
 from qrm.errors import QrmError
@@ -20,9 +25,10 @@ _MARGIN = 4
 """MiB: the sizes of the programs are not exact."""
 _PROGRAMS = {_SHOP: (150, 50), "search": (50, 45), "report": (-20, 40), "backup": (-80, 30)}
 """{name: (priority, MiB)}"""
-_BACKEND = """\
-The demo used the backend oom-score-adj, which works on every kernel. The
-backend map needs a kernel with a BPF hook, and affects the whole machine."""
+_BACKENDS = """\
+Part 2 used the backend oom-score-adj, which works on every kernel. Part 3
+used the backend map, which changes who is killed only on a kernel with the
+hook bpf_oom_evaluate_task."""
 _ORDINALS = ("first", "second", "third", "last")
 _FRAME = 0.1
 _LARGEST_STEP = 10
@@ -65,26 +71,44 @@ _DAYS = (
 
 
 def run(console: Console, *, seconds: float = 20.0) -> int:
-    """Run the demo, and check the outcome of each step. Returns the exit code: 0 if it does, otherwise 1.
+    """Run the demo, and check the outcome of each step. Returns the exit code: 0 if all parts worked, otherwise 1.
 
-    It needs Linux and root, and changes nothing outside a cgroup of its own. The cgroup is removed however it ends.
+    It needs Linux and root, and changes nothing outside its own cgroups and its own BPF file system, which are removed
+    however it ends. If a part cannot run on this machine, the demo says why and continues with the other backend.
 
     :param seconds: how long it takes, about
     """
     console.print("\nWho is killed when memory runs out?\n", style="bold", highlight=False)
-    for day in _DAYS:
-        try:
-            _play(day, console, seconds / len(_DAYS))
-        except QrmError as error:
-            console.print(f"The demo failed: {error}", style="red", markup=False, highlight=False, soft_wrap=True)
-            return 1
-        console.print()
-    console.print(f"{_BACKEND}\n", highlight=False)
+    worked = [
+        _attempt(console, "oom_score_adj", lambda: _play_days(console, seconds)),
+        _attempt(console, "the BPF map", lambda: show_pinned_map(console)),
+    ]
+    if not all(worked):
+        return 1
+    console.print(f"{_BACKENDS}\n", highlight=False)
     console.print("On Kubernetes, annotations give a pod its priority, such as that of the backup:\n", highlight=False)
     console.print("metadata:\n  annotations:", style="cyan", highlight=False)
     for key, value in annotations_for(_PROGRAMS["backup"][0]).items():
         console.print(f"    {key}: '{value}'", style="cyan", highlight=False, soft_wrap=True)
     return 0
+
+
+def _attempt(console: Console, subject: str, show: Callable[[], None]) -> bool:
+    """Show the demo of one backend, or why it failed. Returns whether it worked."""
+    try:
+        show()
+    except QrmError as error:
+        console.print(Text(f"The demo of {subject} failed: {error}\n", "red"), soft_wrap=True)
+        return False
+    console.print()
+    return True
+
+
+def _play_days(console: Console, seconds: float) -> None:
+    for number, day in enumerate(_DAYS):
+        if number:
+            console.print()
+        _play(day, console, seconds / len(_DAYS))
 
 
 def _play(day: _Day, console: Console, seconds: float) -> None:

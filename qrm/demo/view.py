@@ -63,6 +63,20 @@ def plain(console: Console, title: str, _limit: int) -> Iterator[View]:
     yield show
 
 
+def print_part(console: Console, title: str, content: RenderableType) -> None:
+    """Print a part of the demo that does not move, in the style of `live` in a terminal and of `plain` elsewhere."""
+    if console.is_terminal:
+        console.print(_panel(title, content))
+        return
+    console.print(Text(title))
+    for line in console.render_lines(content, console.options.update_width(_WIDTH)):
+        console.print(Text(f"   {''.join(segment.text for segment in line)}".rstrip()), soft_wrap=True)
+
+
+def _panel(title: str, content: RenderableType) -> Panel:
+    return Panel(content, title=Text(title, "bold"), title_align="left", width=_WIDTH)
+
+
 def _picture(title: str, limit: int, rows: Sequence[Row], note: str) -> RenderableType:
     table = Table(box=None, pad_edge=False, header_style="dim", padding=(0, 2, 0, 0))
     table.add_column("program", min_width=10)
@@ -87,7 +101,7 @@ def _picture(title: str, limit: int, rows: Sequence[Row], note: str) -> Renderab
     style = "bold red" if used > 0.95 * limit else "bold"
     table.add_row(Text("together", style), *[""] * priorities, Text(f"{used}/{limit}", style), together)
     lines = Text(note + "\n" * (_LINES - 1 - note.count("\n")))
-    return Panel(Group(table, Text(), lines), title=Text(title, "bold"), title_align="left", width=_WIDTH)
+    return _panel(title, Group(table, Text(), lines))
 
 
 def _bar(mib: int) -> str:

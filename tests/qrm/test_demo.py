@@ -11,8 +11,10 @@ import pytest
 from rich.console import Console
 
 from qrm import QrmError
+from qrm.bpf import HashMap
 from qrm.cgroups import hierarchies
 from qrm.demo import run, sandbox, view
+from qrm.demo.bpffs import private_bpffs
 from qrm.demo.sandbox import MIB, Sandbox
 from qrm.oom.score_adj import ScoreAdjuster
 from tests.support.waiting import eventually
@@ -27,13 +29,23 @@ def _needs_a_memory_limit() -> None:
         pytest.skip(str(error))
 
 
+@pytest.fixture
+def _needs_bpf_maps() -> None:
+    try:
+        with private_bpffs():
+            HashMap.create(name="test", max_entries=1).close()
+    except QrmError as error:
+        pytest.skip(str(error))
+
+
 @pytest.mark.slow
-@pytest.mark.usefixtures("_needs_a_memory_limit")
+@pytest.mark.usefixtures("_needs_a_memory_limit", "_needs_bpf_maps")
 def test_the_demo_runs_as_described(capsys: pytest.CaptureFixture[str]) -> None:
     assert run(Console(), seconds=4) == 0
     told = capsys.readouterr().out
     positions = [told.index(f"killed the {name}") for name in ("web shop", "backup", "report")]
     assert positions == sorted(positions)
+    assert "3. The priorities in a pinned BPF map" in told
     assert "used the backend oom-score-adj" in told
 
 
@@ -44,9 +56,8 @@ def test_the_exit_code_reports_a_failed_demo(
 ) -> None:
     monkeypatch.setattr(ScoreAdjuster, "sync", lambda *_: None)
     assert run(Console(), seconds=2) == 1
-    assert (
-        "The demo failed: expected Linux to kill backup and report, but it killed web shop" in capsys.readouterr().out
-    )
+    told = capsys.readouterr().out
+    assert "oom_score_adj failed: expected Linux to kill backup and report, but it killed web shop" in told
 
 
 def test_a_user_without_privileges_gets_instructions(

@@ -1,0 +1,53 @@
+"""The agent of the demo, as a process: `python -m qrm.demo.map_agent PODS_FILE PIN CGROUP`.
+
+It is the `Agent` of `pysedna qrm --backend map`, with two differences that keep it from affecting the machine: it looks
+for containers only below CGROUP, and it attaches no program, so the kernel does not act on its map. It prints "ready"
+when the map has the priorities of the pods, and runs until its standard input ends.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import select
+import sys
+import time
+
+from qrm.agent import Agent, Backend
+from qrm.bpf import MapConfig, MapInitializer
+from qrm.ceilings import Ceilings
+from qrm.oom.cgroup_ids import CgroupIds
+from qrm.oom.running import ContainerTracker
+from qrm.oom.syncer import Syncer
+from qrm.pod_sources import FilePods
+from qrm.qos import LAST
+from qrm.reports import Reports
+
+_TIMEOUT = 30.0
+
+
+def main() -> None:
+    """Run the agent. If it cannot write the priorities, exit with the reason."""
+    pods_file, pin, cgroup = sys.argv[1:]
+    maps = MapInitializer(MapConfig(path=pin, name="qrm_demo"), attach=lambda _: contextlib.ExitStack())
+    maps.attempt()
+    if maps.status.problem:
+        sys.exit(maps.status.problem)
+    tracker = ContainerTracker(cgroup)
+    backends: dict[str, Backend] = {"map": Syncer(maps, CgroupIds(cgroup)), "containers": tracker}
+    agent = Agent(FilePods(pods_file, Ceilings(others=LAST)), backends, tracker, Reports(lambda *event: None))
+    agent.start()
+    try:
+        deadline = time.monotonic() + _TIMEOUT
+        while problem := next(filter(None, agent.status().problems.values()), ""):
+            if time.monotonic() > deadline:
+                sys.exit(problem)
+            if select.select([sys.stdin], [], [], 0.02)[0]:  # the demo was killed while this agent was starting
+                return
+        print("ready", flush=True)
+        sys.stdin.read()
+    finally:
+        agent.stop()
+
+
+if __name__ == "__main__":
+    main()
