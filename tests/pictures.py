@@ -97,7 +97,7 @@ def screenshot(url: str, path: Path) -> None:
 
 
 def oom_priorities() -> None:
-    """The last frames of the two parts of `pysedna qrm --demo`."""
+    """The last frames of the first two parts of `pysedna qrm --demo`."""
     output = io.StringIO()
     if demo.run(Console(file=output, force_terminal=True, color_system="standard", width=76)) != 0:
         sys.exit(output.getvalue())
