@@ -13,7 +13,7 @@ from qrm.errors import BpfError
 _FSOPEN, _FSCONFIG, _FSMOUNT = 430, 431, 432  # numbers of system calls, which glibc wraps only since 2.36
 _CLOEXEC, _FSCONFIG_CMD_CREATE = 1, 6
 _REMEDIES = {
-    errno.EPERM: "run this as root, outside of a container",
+    errno.EPERM: "this needs CAP_SYS_ADMIN, so run it as root, outside of a container",
     errno.ENODEV: "this kernel was built without CONFIG_BPF_SYSCALL",
     errno.ENOSYS: "this needs Linux 5.2 or newer, outside of a container",
 }

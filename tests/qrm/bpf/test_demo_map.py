@@ -6,6 +6,7 @@ import ctypes
 import errno
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -36,16 +37,19 @@ signal.signal(signal.SIGINT, signal.default_int_handler)
 pinned_map._read = pause
 pinned_map.show_pinned_map(Console())
 """
-WITHOUT_LIBBPF = """
+ONLY_THE_MAP = """
 import sys
 from rich.console import Console
-from qrm.bpf import libbpf
 from qrm.demo import run, story
 
-libbpf._SONAME = "libmissing.so.1"
 story._play_days = lambda console, seconds: console.print("the first two parts")
 sys.exit(run(Console()))
 """
+WITHOUT_LIBBPF = f"""
+from qrm.bpf import libbpf
+
+libbpf._SONAME = "libmissing.so.1"
+{ONLY_THE_MAP}"""
 
 
 @pytest.fixture(autouse=True)
@@ -169,3 +173,11 @@ def test_without_libbpf_the_other_parts_run_and_the_package_is_named() -> None:
     assert (demo.returncode, demo.stderr) == (1, "")
     assert "the first two parts" in demo.stdout
     assert "The demo of the BPF map failed: libbpf is missing: install the package libbpf1" in demo.stdout
+
+
+@pytest.mark.skipif(not shutil.which("setpriv"), reason="setpriv is not installed")
+def test_root_without_capabilities_is_told_which_one_is_missing() -> None:
+    command = ["setpriv", "--bounding-set=-sys_admin,-bpf", sys.executable, "-c", ONLY_THE_MAP]
+    demo = subprocess.run(command, capture_output=True, text=True)
+    assert (demo.returncode, demo.stderr) == (1, "")
+    assert "cannot create a BPF file system: Operation not permitted; this needs CAP_SYS_ADMIN" in demo.stdout
