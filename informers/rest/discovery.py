@@ -33,6 +33,7 @@ class _ApiResource(msgspec.Struct):
     singularName: str = ""  # noqa: N815 - the fields' names in the API
     verbs: list[str] | None = None
     shortNames: list[str] | None = None  # noqa: N815
+    categories: list[str] | None = None
     group: str = ""
     version: str = ""
 
@@ -158,6 +159,7 @@ class Discovery:
                 tuple(resource.verbs or ()),
                 tuple(resource.shortNames or ()),
                 frozenset(subresources.get(resource.name, ())),
+                tuple(resource.categories or ()),
             )
             for resource in listed
             if "/" not in resource.name

@@ -41,7 +41,11 @@ _SPECIAL_IN_YAML = re.compile(r"[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
 
 @dataclass(frozen=True, slots=True)
 class ResourceInfo:
-    """A resource as described by discovery. `subresources` are bare names (``status``, ``binding``)."""
+    """A resource as described by discovery.
+
+    `subresources` are bare names (``status``, ``binding``). `categories` are the groups of resources that it belongs
+    to, such as ``all`` in ``kubectl get all``.
+    """
 
     api_version: str
     kind: str
@@ -51,6 +55,7 @@ class ResourceInfo:
     verbs: Sequence[str] = ()
     short_names: Sequence[str] = ()
     subresources: frozenset[str] = field(default_factory=frozenset)
+    categories: Sequence[str] = ()
 
     @property
     def group(self) -> str:

@@ -429,6 +429,7 @@ def _info(kind: Kind) -> ResourceInfo:
         tuple(kind.verbs),
         kind.short_names,
         frozenset(kind.subresources),
+        kind.categories,
     )
 
 
