@@ -23,7 +23,7 @@ from informers import Client, yaml
 from informers.metrics import PrometheusRequestMetrics
 from pysedna.cli import cli
 from pysedna.cli.edge_options import EdgeOptions
-from pysedna.cli.manager import load_controllers
+from pysedna.cli.plugins import load_controllers
 from pysedna.controller import LeaderElection, Manager
 from pysedna.controller.rbac.permission import policy_rules
 from pysedna.controller.reconcile.metrics import ProcessRegistry

@@ -3,7 +3,7 @@
 The manager finds the controller as soon as this package is installed:
 
     pip install ./examples/batch_inference
-    python -m batch_inference | kubectl apply -f -
+    pysedna crds | kubectl apply -f -
     pysedna manager
 
 The job has the fields, retries and limits of a Kubernetes Job, waits for its Model and Dataset, and replaces its
@@ -12,7 +12,6 @@ workers when its spec changes.
 
 from __future__ import annotations
 
-import json
 from typing import Any
 
 import msgspec
@@ -83,6 +82,4 @@ KIND = JobKind(
     workers=workers,
 )
 
-if __name__ == "__main__":
-    columns = {"Phase": ".status.phase"}
-    print(json.dumps(crd(BatchInferenceJob, KIND.api_version, columns=columns)))
+CRD = crd(BatchInferenceJob, KIND.api_version, columns={"Phase": ".status.phase"})

@@ -4,6 +4,7 @@ import click
 
 from pysedna.cli.common import print_yaml
 from pysedna.cli.controller_module import ControllerModule, Source, file_or_module
+from pysedna.cli.plugins import inspect_controllers
 
 
 @click.command("crds", short_help="Print the CRDs of an operator, or those of Sedna.")
@@ -11,7 +12,8 @@ from pysedna.cli.controller_module import ControllerModule, Source, file_or_modu
 def command(controller: Source | None) -> None:
     """Print the CRDs that CONTROLLER defines, or by default those that `pysedna manager` needs.
 
-    CONTROLLER is a file or a module, as for `pysedna run`.
+    CONTROLLER is a file or a module, as for `pysedna run`. Without it, the CRDs of installed plug-ins are printed after
+    those of Sedna.
 
     Install them with: pysedna crds | kubectl apply -f -
     """
@@ -27,6 +29,4 @@ def command(controller: Source | None) -> None:
             click.echo(f"{name} cannot be installed without its conversion webhook: use pysedna manifests", err=True)
         print_yaml(definitions)
         return
-    from pysedna.sedna.api.crds import crds
-
-    print_yaml(crds())
+    print_yaml(inspect_controllers().crds())

@@ -1,32 +1,27 @@
 """`pysedna manager`: runs the Sedna Global Manager.
 
-Controllers are found as entry points of the group `pysedna.controllers`, so other distributions can add their own. Each
-is a function `setup(manager, *, options, sink)` that adds the controller to the manager.
+It runs the controllers that `pysedna.cli.plugins` finds, so other distributions can add their own.
 """
 
 import logging
 import re
-from collections.abc import Callable
 from dataclasses import fields
 from typing import TYPE_CHECKING, Any
 
 import click
 
-from pysedna.cli.common import Failure, set_up_logging
+from pysedna.cli.common import set_up_logging
 from pysedna.cli.edge_options import EdgeOptions, edge_options
 from pysedna.cli.manager_options import SUBDOMAIN, ManagerOptions, manager_options
+from pysedna.cli.plugins import load_controllers
 
 if TYPE_CHECKING:
-    from importlib.metadata import EntryPoint
-
     from informers import Client
     from pysedna.controller import Manager
     from pysedna.sedna.edge import HostPaths
 
 _log = logging.getLogger(__name__)
 _HINT_SECONDS = 2.0  # for which the start may wait to find out whether the CRDs are installed
-GROUP = "pysedna.controllers"
-Setup = Callable[..., object]
 
 
 def _url(context: click.Context, option: click.Parameter, value: str | None) -> str | None:
@@ -173,29 +168,3 @@ def _warn_without_crds(client: "Client") -> None:
         _log.warning("waiting for the Sedna kinds, which are not installed; run: pysedna crds | kubectl apply -f -")
     except InformersError:
         pass  # the manager tries again, and reports this failure
-
-
-def load_controllers(names: str) -> list[Setup]:
-    """Load the setup functions of the named controllers, or of all installed ones for `all`.
-
-    Raises UsageError for an unknown name, and Failure if a controller cannot be loaded.
-    """
-    from importlib.metadata import entry_points
-
-    installed = {entry.name: entry for entry in entry_points(group=GROUP)}
-    wanted = sorted(installed) if names == "all" else [name.strip() for name in names.split(",") if name.strip()]
-    unknown = [name for name in wanted if name not in installed]
-    if unknown or not wanted:
-        choice = ", ".join(sorted(installed)) or "none"
-        raise click.UsageError(f"--controllers: {', '.join(unknown) or repr(names)} is unknown; installed: {choice}")
-    return [_load(installed[name]) for name in dict.fromkeys(wanted)]
-
-
-def _load(entry: "EntryPoint") -> Setup:
-    try:
-        setup: Any = entry.load()
-    except Exception as error:  # a foreign module may raise anything on import, and its name is what helps
-        raise Failure(f"controller {entry.name} ({entry.value}) cannot be loaded: {error}") from error
-    if not callable(setup):
-        raise Failure(f"controller {entry.name}: {entry.value} is not a function")
-    return setup  # type: ignore[no-any-return]

@@ -19,8 +19,7 @@ import pytest
 from click.testing import CliRunner
 
 from informers import Client, yaml
-from pysedna.cli import SECTIONS, cli
-from pysedna.cli import manager as manager_command
+from pysedna.cli import SECTIONS, cli, plugins
 from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import JobOptions
@@ -69,7 +68,7 @@ def test_the_definitions_of_all_kinds_with_a_controller_are_printed_as_yaml() ->
     assert result.exit_code == 0
     printed = {crd["spec"]["names"]["kind"]: crd for crd in yaml.load_all(result.output)}
     assert printed == {crd["spec"]["names"]["kind"]: crd for crd in crds()}
-    served = {entry.name for entry in entry_points(group=manager_command.GROUP)}
+    served = {entry.name for entry in entry_points(group=plugins.GROUP)}
     assert {kind.lower() for kind in printed} == served | {"dataset", "model"}
 
 
@@ -194,17 +193,17 @@ def test_an_unusable_kubeconfig_gives_a_one_line_error(tmp_path: Path) -> None:
 
 
 def test_a_controller_that_cannot_be_loaded_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
-    broken = EntryPoint("broken", "no_such_module:setup", manager_command.GROUP)
+    broken = EntryPoint("broken", "no_such_module:setup", plugins.GROUP)
     monkeypatch.setattr("importlib.metadata.entry_points", lambda group: [broken])
     with pytest.raises(click.ClickException, match=r"broken \(no_such_module:setup\)"):
-        manager_command.load_controllers("all")
+        plugins.load_controllers("all")
 
 
 def test_a_controller_entry_point_that_is_not_a_function_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
-    wrong = EntryPoint("wrong", "os:sep", manager_command.GROUP)
+    wrong = EntryPoint("wrong", "os:sep", plugins.GROUP)
     monkeypatch.setattr("importlib.metadata.entry_points", lambda group: [wrong])
     with pytest.raises(click.ClickException, match="wrong: os:sep is not a function"):
-        manager_command.load_controllers("wrong")
+        plugins.load_controllers("wrong")
 
 
 @contextmanager

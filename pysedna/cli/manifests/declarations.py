@@ -44,10 +44,15 @@ def declarations_of(module: ControllerModule, options: Options) -> Declarations:
 
 def crds_of(module: ControllerModule, name: str) -> list[Json]:
     """Return the module's own CRDs. Its `setup` is called only if they depend on it, since it may need a cluster."""
-    manager = Manager(Client(cast(Backend, _NoCluster("default"))), name=name, http=None)
+    manager = offline_manager(name)
     if "setup" in module.variables and own_crds(module.variables, manager) != crds_in(module.variables.get("CRD")):
         module.add_to(manager)
     return own_crds(module.variables, manager)
+
+
+def offline_manager(name: str) -> Manager:
+    """Return a manager that only collects declarations. Each request of its client raises RuntimeError."""
+    return Manager(Client(cast(Backend, _NoCluster("default"))), name=name, http=None)
 
 
 def _owned(manager: Manager) -> Owned:

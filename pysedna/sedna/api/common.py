@@ -19,6 +19,7 @@ from pysedna.sedna.api import pod_template
 GROUP = "sedna.io"
 VERSION = "v1alpha1"
 API_VERSION = f"{GROUP}/{VERSION}"
+CATEGORY = "sedna"  # of the CRDs of Models, Datasets and all kinds of jobs, for `kubectl get sedna`
 MODEL = GroupVersionKind(API_VERSION, "Model")
 DATASET = GroupVersionKind(API_VERSION, "Dataset")
 

@@ -17,6 +17,7 @@ import msgspec
 
 from pysedna.controller import CustomResource
 from pysedna.crds import crd
+from pysedna.sedna.api.common import CATEGORY
 from pysedna.sedna.api.dataset import Dataset
 from pysedna.sedna.api.feature_extraction import FeatureExtractionService
 from pysedna.sedna.api.federated_learning import FederatedLearningJob
@@ -108,7 +109,7 @@ def _definition(kind: str, type_: type[CustomResource]) -> dict[str, Any]:
     definition = crd(
         type_,
         short_names=[_SHORT_NAMES[kind]] if kind in _SHORT_NAMES else [],
-        categories=["sedna"],
+        categories=[CATEGORY],
         columns=_COLUMNS.get(kind, _SERVICE if kind.endswith("Service") else _JOB),
         wide_columns=_WIDE_COLUMNS.get(kind, {"Message": ".status.message"}),
     )

@@ -88,13 +88,20 @@ def add_job_controller(
     return controller
 
 
+def job_kinds(manager: Manager) -> list[JobKind[Any]]:
+    """The kinds of all job controllers of a manager, in the order in which they were added.
+
+    :param manager: any manager. It does not have to run.
+    """
+    return [by_job.kind for by_job in _finders_of(manager)]
+
+
 def cached_jobs(manager: Manager) -> list[tuple[Object, list[Object]]]:
     """The jobs of all job controllers of a manager, each with the pods whose labels have its name, from the caches.
 
     :param manager: a running manager. Until its caches have synced, the result is incomplete.
     """
-    found = [_finders[controller] for controller in manager.controllers() if controller in _finders]
-    return [(job, by_job.find(POD, job.key)) for by_job in found for job in by_job.jobs.list()]
+    return [(job, by_job.find(POD, job.key)) for by_job in _finders_of(manager) for job in by_job.jobs.list()]
 
 
 def cached_pods(manager: Manager) -> list[Object]:
@@ -102,8 +109,11 @@ def cached_pods(manager: Manager) -> list[Object]:
 
     :param manager: a running manager. Without a job controller, the result is empty.
     """
-    found = (_finders[controller] for controller in manager.controllers() if controller in _finders)
-    return next((by_job.pods.list() for by_job in found), [])
+    return next((by_job.pods.list() for by_job in _finders_of(manager)), [])
+
+
+def _finders_of(manager: Manager) -> list[ByJob]:
+    return [_finders[controller] for controller in manager.controllers() if controller in _finders]
 
 
 class JobReconciler(Generic[S]):

@@ -48,6 +48,7 @@ class ByJob:
     """Finds the cached workers by the job that their labels name, so also those of an earlier job of that name."""
 
     def __init__(self, manager: Manager, kind: JobKind[Any]) -> None:
+        self.kind = kind
         self.jobs, self._index = manager.informers.informer(kind.resource).lister, f"job-{kind.name}"
         kinds = (POD, kind.lifecycle.workload_kind)
         self._caches = {of: manager.informers.informer(of, managed_fields=True) for of in kinds}

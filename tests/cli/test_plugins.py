@@ -1,0 +1,74 @@
+"""The commands know the kinds of jobs that plug-ins add. The plug-in is the one in examples/batch_inference."""
+
+from __future__ import annotations
+
+import sys
+import tomllib
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from click.testing import CliRunner, Result
+
+from informers import yaml
+from pysedna.cli import cli
+from pysedna.cli.plugins import GROUP
+from pysedna.sedna.api import KINDS
+
+EXAMPLE = Path(__file__).parents[2] / "examples" / "batch_inference"
+SOURCE = (EXAMPLE / "batch_inference.py").read_text()
+BROKEN = {
+    "cannot be loaded: No module named 'absent'": "import absent",
+    "cannot be set up: setup cannot send requests": "def setup(manager, **_): manager.client.resources()",
+}
+
+Install = Callable[[str], None]
+
+
+@pytest.fixture
+def install(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Install]:
+    """Install the example's distribution, with the given source code as its module."""
+
+    def install(source: str) -> None:
+        entries = tomllib.loads((EXAMPLE / "pyproject.toml").read_text())["project"]["entry-points"][GROUP]
+        info = tmp_path / "batch_inference-1.0.dist-info"
+        info.mkdir()
+        (info / "METADATA").write_text("Metadata-Version: 2.1\nName: batch-inference\nVersion: 1.0\n")
+        (info / "entry_points.txt").write_text("\n".join([f"[{GROUP}]", *map(" = ".join, entries.items())]))
+        (tmp_path / "batch_inference.py").write_text(source)
+        monkeypatch.syspath_prepend(tmp_path)
+
+    monkeypatch.delitem(sys.modules, "batch_inference", raising=False)
+    yield install
+    sys.modules.pop("batch_inference", None)
+
+
+def run(*words: str, input: str | None = None) -> Result:
+    return CliRunner().invoke(cli, words, input=input, catch_exceptions=False)
+
+
+def printed_crds() -> dict[str, Any]:
+    return {crd["spec"]["names"]["kind"]: crd for crd in yaml.load_all(run("crds").stdout)}
+
+
+def test_crds_prints_the_definition_of_a_plug_in_in_the_category_of_sedna(install: Install) -> None:
+    install(SOURCE)
+    printed = printed_crds()
+    assert list(printed) == [*KINDS, "BatchInferenceJob"]
+    assert all(crd["spec"]["names"]["categories"] == ["sedna"] for crd in printed.values())
+
+
+def test_crds_warns_of_a_kind_of_job_without_a_definition(install: Install) -> None:
+    install(SOURCE + "del CRD")
+    result = run("crds")
+    assert result.exit_code == 0
+    assert 'defines no CRD; add a line like CRD = crd(BatchInferenceJob, "example.com/v1")' in result.stderr
+
+
+@pytest.mark.parametrize("says", BROKEN)
+def test_crds_prints_nothing_and_names_a_broken_plug_in(install: Install, says: str) -> None:
+    install(BROKEN[says])
+    result = run("crds")
+    assert (result.exit_code, result.stdout) == (1, "")
+    assert f"error: controller batchinferencejob (batch_inference:setup) {says}" in result.stderr
