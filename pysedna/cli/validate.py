@@ -6,6 +6,7 @@ import click
 
 from pysedna.cli.common import Failure
 from pysedna.cli.manifests import folder
+from pysedna.cli.plugins import inspect_controllers
 
 
 @click.command("validate", short_help="Check manifests, such as jobs, without a cluster.")
@@ -13,19 +14,22 @@ from pysedna.cli.manifests import folder
 def command(files: tuple[str, ...]) -> None:
     """Check manifests without a cluster. `-` reads standard input, and a folder stands for its .yaml files.
 
-    The rules are those of the API server, with the Sedna kinds installed, and those of the controllers. Each mistake is
-    reported with its file, line and field. Objects that a manifest refers to are not looked up.
+    The rules are those of the API server, with the kinds of Sedna and of the installed plug-ins, and those of the
+    controllers. Each mistake is reported with its file, line and field. Other custom resources are not checked, and
+    objects that a manifest refers to are not looked up.
     """
     from informers.extras import needs_extra
 
     with needs_extra("localcluster", "validate"):
-        from pysedna.sedna.validate import problems
+        from pysedna.sedna.validate import Validator
 
+    installed = inspect_controllers()
+    validator = Validator(installed.crds(), installed.job_kinds)
     count = 0
     for name in (name for given in files for name in _expand(given)):
         with click.open_file(name) as file:
             text = file.read()
-        for problem in () if folder.is_record(text) else problems(text):
+        for problem in () if folder.is_record(text) else validator.problems(text):
             count += 1
             click.echo(f"{file.name}:{problem.line}: {problem.text}")
     if count:

@@ -1,30 +1,28 @@
 """Finds the mistakes in manifests, with their lines. No cluster is needed.
 
 Manifests are read as kubectl reads them (see `informers.yaml`). An object is checked by the rules of the
-API server, with Sedna's definitions installed, and then by those of its controller. Custom resources of others are not
-checked.
+API server, with the definitions of Sedna and its plug-ins installed, and then by those of its controller. Other custom
+resources are not checked.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from functools import cache
 from typing import Any
 
 from informers import Object, YAMLError, yaml
 from informers.errors import ApiError, KindNotFoundError
+from informers.kinds import GroupVersionKind
 from informers.objects.views import Json
 from informers.redaction import redact
 from pysedna.apiserver.registry.rules import UNCHECKED
-from pysedna.sedna.api import KINDS, crds
-from pysedna.sedna.api.common import API_VERSION
-from pysedna.sedna.jobs import JobOptions
+from pysedna.sedna.api.common import GROUP
+from pysedna.sedna.jobs import JobKind, JobOptions
 from pysedna.sedna.jobs.children.job import read_job
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.workload import check, workloads_of
-from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.testing import FakeClient
 
 FieldErrors = Iterator[tuple[str, str]]
@@ -41,23 +39,87 @@ class Mistake:
     text: str
 
 
-def problems(text: str) -> Iterator[Mistake]:
-    """Yield the mistakes in the documents of a YAML or JSON file, in their order."""
-    try:
-        documents = list(yaml.load_documents(text))
-    except YAMLError as error:
-        yield Mistake(error.line, f"invalid YAML: {error.problem}")
-        return
-    for document in documents:
-        for start, obj in _objects(document.value):
-            if not isinstance(obj, dict) or not isinstance(obj.get("metadata", {}), dict):
-                yield Mistake(document.line(*start), "expected an object with apiVersion, kind and metadata")
-                continue
-            what = f"{obj.get('kind', 'object')} {(obj.get('metadata') or {}).get('name', '')}".strip()
-            mistakes = {
-                (document.line(*start, *_split(path, obj)), f"{path}: {message}") for path, message in _problems(obj)
-            }
-            yield from (Mistake(line, f"{what}: {redact(message)}") for line, message in sorted(mistakes))
+class Validator:
+    """Checks manifests against the definitions in `crds`, and jobs also against the rules of their `job_kinds`."""
+
+    def __init__(self, crds: Sequence[Json], job_kinds: Iterable[JobKind[Any]]) -> None:
+        self._server = FakeClient(kinds=crds)
+        self._job_kinds = {kind.resource: kind for kind in job_kinds}
+        served = [
+            GroupVersionKind(f"{spec['group']}/{version['name']}", spec["names"]["kind"])
+            for spec in (crd["spec"] for crd in crds)
+            for version in spec["versions"]
+            if version["served"]
+        ]
+        self._known = list(dict.fromkeys([*served, *self._job_kinds]))
+
+    def problems(self, text: str) -> Iterator[Mistake]:
+        """Yield the mistakes in the documents of a YAML or JSON file, in their order."""
+        try:
+            documents = list(yaml.load_documents(text))
+        except YAMLError as error:
+            yield Mistake(error.line, f"invalid YAML: {error.problem}")
+            return
+        for document in documents:
+            for start, obj in _objects(document.value):
+                if not isinstance(obj, dict) or not isinstance(obj.get("metadata", {}), dict):
+                    yield Mistake(document.line(*start), "expected an object with apiVersion, kind and metadata")
+                    continue
+                what = f"{obj.get('kind', 'object')} {(obj.get('metadata') or {}).get('name', '')}".strip()
+                mistakes = {
+                    (document.line(*start, *_split(path, obj)), f"{path}: {message}")
+                    for path, message in self._problems(obj)
+                }
+                yield from (Mistake(line, f"{what}: {redact(message)}") for line, message in sorted(mistakes))
+
+    def _problems(self, obj: Json) -> FieldErrors:
+        api_version, kind = obj.get("apiVersion"), obj.get("kind")
+        if not api_version or not kind:
+            yield "apiVersion" if not api_version else "kind", "Required value"
+            return
+        given = GroupVersionKind(str(api_version), str(kind))
+        group = given.api_version.partition("/")[0]
+        versions = [known.api_version for known in self._known if (known.group, known.kind) == (group, kind)]
+        if given in self._job_kinds:
+            yield from self._job_problems(obj, self._job_kinds[given])
+        elif versions and api_version not in versions:
+            yield "apiVersion", f'Unsupported value: "{api_version}": supported values: {", ".join(versions)}'
+        elif not versions and group == GROUP:  # in other groups, an unknown kind may belong to another project
+            kinds = dict.fromkeys(known.kind for known in self._known if known.group == GROUP)
+            yield "kind", f'Unsupported value: "{kind}": supported values: {", ".join(kinds)}'
+        else:
+            yield from self._server_problems(obj)
+
+    def _job_problems(self, obj: Json, kind: JobKind[Any]) -> FieldErrors:
+        found = list(self._server_problems(obj))
+        ill_formed = [path for path, _ in found]
+        for path, template in _templates(obj.get("spec"), "spec"):
+            if not any(field.startswith(path) for field in ill_formed):
+                found += [(path + field, message) for field, message in self._of_pod(template)]
+        yield from found or _controller_problems(obj, kind)
+
+    def _of_pod(self, template: Json) -> FieldErrors:
+        metadata = {**(template.get("metadata") or {}), "name": "pod"}
+        return self._server_problems({**template, "apiVersion": "v1", "kind": "Pod", "metadata": metadata})
+
+    def _server_problems(self, obj: Json) -> FieldErrors:
+        """What the API server says about an object."""
+        resource = self._server.resource(obj["apiVersion"], obj["kind"])
+        metadata = obj.get("metadata") or {}
+        try:
+            namespaced = resource.info().namespaced
+        except KindNotFoundError:
+            if "." not in obj["apiVersion"]:
+                yield "kind", f"Kubernetes has no {obj['kind']} in {obj['apiVersion']}"
+            return
+        if namespaced:
+            metadata = {"namespace": "default", **metadata}
+        for validation in ("Strict", "Ignore"):  # unknown fields hide all other mistakes
+            try:
+                resource.create({**obj, "metadata": metadata}, field_validation=validation, dry_run=True)
+                return
+            except ApiError as error:
+                yield from _field_errors(error)
 
 
 def _objects(document: Any) -> list[tuple[yaml.FieldPath, Any]]:
@@ -78,35 +140,8 @@ def _split(path: str, value: Any) -> yaml.FieldPath:
     return ()
 
 
-def _problems(obj: Json) -> FieldErrors:
-    api_version, kind = obj.get("apiVersion"), obj.get("kind")
-    if not api_version or not kind:
-        yield "apiVersion" if not api_version else "kind", "Required value"
-        return
-    if api_version == API_VERSION and kind in KINDS:
-        yield from _sedna_problems(obj)
-    elif api_version == API_VERSION:
-        yield "kind", f'Unsupported value: "{kind}": supported values: {", ".join(KINDS)}'
-    elif str(api_version).partition("/")[0] == API_VERSION.partition("/")[0]:
-        yield "apiVersion", f'Unsupported value: "{api_version}": supported values: {API_VERSION}'
-    else:
-        yield from _server_problems(obj)
-
-
-def _sedna_problems(obj: Json) -> FieldErrors:
-    found = list(_server_problems(obj))
-    ill_formed = [path for path, _ in found]
-    for path, template in _templates(obj.get("spec"), "spec"):
-        if not any(field.startswith(path) for field in ill_formed):
-            found += [(path + field, message) for field, message in _of_pod(template)]
-    yield from found
-    if not found and obj["kind"] in JOB_KINDS:
-        yield from _job_problems(obj)
-
-
-def _job_problems(obj: Json) -> FieldErrors:
+def _controller_problems(obj: Json, kind: JobKind[Any]) -> FieldErrors:
     """What the controller would report as soon as the job exists."""
-    kind = JOB_KINDS[obj["kind"]]
     job = read_job(Object.from_dict(obj), kind.spec)
     if isinstance(job, Problem):
         yield "spec", job.message
@@ -119,41 +154,16 @@ def _job_problems(obj: Json) -> FieldErrors:
 
 
 def _templates(value: Any, path: str) -> Iterator[tuple[str, Json]]:
-    """The pod templates in a spec, with their paths."""
+    """The pod templates in a spec, with their paths. A plug-in may also have other fields that are named template."""
     if isinstance(value, dict):
         for name, child in value.items():
-            if name == "template" and isinstance(child, dict):
+            if name == "template" and isinstance(child, dict) and isinstance(child.get("spec"), dict):
                 yield f"{path}.{name}.", child
             else:
                 yield from _templates(child, f"{path}.{name}")
     elif isinstance(value, list):
         for index, item in enumerate(value):
             yield from _templates(item, f"{path}[{index}]")
-
-
-def _of_pod(template: Json) -> FieldErrors:
-    metadata = {**(template.get("metadata") or {}), "name": "pod"}
-    return _server_problems({**template, "apiVersion": "v1", "kind": "Pod", "metadata": metadata})
-
-
-def _server_problems(obj: Json) -> FieldErrors:
-    """What the API server says about an object."""
-    resource = _server().resource(obj["apiVersion"], obj["kind"])
-    metadata = obj.get("metadata") or {}
-    try:
-        namespaced = resource.info().namespaced
-    except KindNotFoundError:
-        if "." not in obj["apiVersion"]:
-            yield "kind", f"Kubernetes has no {obj['kind']} in {obj['apiVersion']}"
-        return
-    if namespaced:
-        metadata = {"namespace": "default", **metadata}
-    for validation in ("Strict", "Ignore"):  # unknown fields hide all other mistakes
-        try:
-            resource.create({**obj, "metadata": metadata}, field_validation=validation, dry_run=True)
-            return
-        except ApiError as error:
-            yield from _field_errors(error)
 
 
 def _field_errors(error: ApiError) -> FieldErrors:
@@ -166,8 +176,3 @@ def _field_errors(error: ApiError) -> FieldErrors:
     if not causes and not unknown:
         field = re.search(r"Go struct field \w+\.(\S+)", error.message)
         yield field[1] if field else "metadata", error.message.partition("cannot be handled as a ")[2] or error.message
-
-
-@cache
-def _server() -> FakeClient:
-    return FakeClient(kinds=crds())

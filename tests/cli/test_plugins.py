@@ -18,6 +18,15 @@ from pysedna.sedna.api import KINDS
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "batch_inference"
 SOURCE = (EXAMPLE / "batch_inference.py").read_text()
+JOB = """\
+apiVersion: example.com/v1
+kind: BatchInferenceJob
+metadata: {name: nightly, namespace: default}
+spec:
+  model: {name: absent}
+  dataset: {name: photos}
+  template: {spec: {containers: [{name: main, image: "infer:1"}]}}
+"""
 BROKEN = {
     "cannot be loaded: No module named 'absent'": "import absent",
     "cannot be set up: setup cannot send requests": "def setup(manager, **_): manager.client.resources()",
@@ -67,8 +76,39 @@ def test_crds_warns_of_a_kind_of_job_without_a_definition(install: Install) -> N
 
 
 @pytest.mark.parametrize("says", BROKEN)
-def test_crds_prints_nothing_and_names_a_broken_plug_in(install: Install, says: str) -> None:
+@pytest.mark.parametrize("command", ["crds", "validate -"])
+def test_a_broken_plug_in_is_an_error_that_names_it(install: Install, command: str, says: str) -> None:
     install(BROKEN[says])
-    result = run("crds")
+    result = run(*command.split(), input=JOB)
     assert (result.exit_code, result.stdout) == (1, "")
     assert f"error: controller batchinferencejob (batch_inference:setup) {says}" in result.stderr
+
+
+@pytest.mark.parametrize("api_version", ["example.com/v1", "sedna.io/v1alpha1"])
+@pytest.mark.parametrize(
+    ("old", "new", "says"),
+    [
+        ("dataset:", "datset:", ":6: BatchInferenceJob nightly: spec.datset: unknown field"),
+        ("image:", "imago:", "spec.template.spec.containers[0].imago: unknown field"),
+        ("{containers", "{restartPolicy: Always, containers", "must be OnFailure or Never"),
+        ("/v1", "/v2", "apiVersion: Unsupported value"),
+    ],
+    ids=["schema", "pod", "controller", "version"],
+)
+def test_validate_checks_the_job_of_a_plug_in(
+    install: Install, api_version: str, old: str, new: str, says: str
+) -> None:
+    install(SOURCE.replace("example.com/v1", api_version))
+    job = JOB.replace("example.com/v1", api_version)
+    assert run("validate", "-", input=job).output == "no mistakes found\n"
+    assert says in run("validate", "-", input=job.replace(old, new)).stdout
+
+
+def test_validate_does_not_take_every_field_named_template_for_a_pod(install: Install) -> None:
+    install(SOURCE.replace("    model: Reference\n", "    model: Reference\n    prompt: dict[str, dict[str, str]]\n"))
+    assert run("validate", "-", input=JOB + "  prompt: {template: {text: hello}}").output == "no mistakes found\n"
+
+
+def test_validate_accepts_other_kinds_in_the_group_of_a_plug_in(install: Install) -> None:
+    install(SOURCE)
+    assert run("validate", "-", input=JOB.replace("BatchInferenceJob", "Backup")).exit_code == 0

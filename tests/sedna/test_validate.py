@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from functools import cache
 from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
 
 from pysedna.cli import cli
-from pysedna.sedna.validate import problems
+from pysedna.sedna.api import crds
+from pysedna.sedna.jobs.kinds import JOB_KINDS
+from pysedna.sedna.validate import Validator
 
 ROOT = Path(__file__).parents[2]
 JOB = """\
@@ -50,8 +53,13 @@ spec: {template: {spec: {restartPolicy: Always, containers: [{name: c, image: i}
 """
 
 
+@cache
+def validator() -> Validator:
+    return Validator(crds(), JOB_KINDS.values())
+
+
 def found(text: str) -> list[tuple[int, str]]:
-    return [(mistake.line, mistake.text) for mistake in problems(text)]
+    return [(mistake.line, mistake.text) for mistake in validator().problems(text)]
 
 
 @pytest.mark.parametrize(
