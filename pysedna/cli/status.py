@@ -2,12 +2,13 @@
 
 import shutil
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, NoReturn
 
 import click
 
 from pysedna.cli.common import Failure, connect, connection_options, namespace, namespace_option, one_line_errors
+from pysedna.cli.plugins import Installed, inspect_controllers
 
 if TYPE_CHECKING:
     from informers import Client
@@ -40,17 +41,20 @@ def command(
 
     It reads the cluster directly, so you need only a kubeconfig and the permission to read jobs and pods. The exit code
     is 0 if nothing is wrong, 1 otherwise.
+
+    It checks Sedna's kinds of jobs, those of the installed plug-ins, and the other kinds in the category `sedna`.
     """
+    installed = inspect_controllers()
     with one_line_errors(), connect(kubeconfig, context) as client:
         if watch:
-            _watch(client, namespaces, lease_namespace, as_json)
-        findings, text = _check(client, namespaces, lease_namespace, as_json)
+            _watch(client, installed, namespaces, lease_namespace, as_json)
+        findings, text = _check(client, installed, namespaces, lease_namespace, as_json)
     click.echo(text)
     raise click.exceptions.Exit(1 if findings else 0)
 
 
 def _check(
-    client: "Client", namespaces: Sequence[str], lease_namespace: str | None, as_json: bool
+    client: "Client", installed: Installed, namespaces: Sequence[str], lease_namespace: str | None, as_json: bool
 ) -> tuple[list["Finding"], str]:
     """What is wrong, and what to print."""
     from informers import ForbiddenError
@@ -59,18 +63,32 @@ def _check(
     from pysedna.sedna.status.snapshot import to_json
     from pysedna.sedna.status.text import describe
 
+    kinds = [kind.resource for kind in installed.job_kinds]
     try:
-        snapshot, now = read_cluster(client, namespaces, lease_namespace=lease_namespace), server_time(client)
+        snapshot, now = read_cluster(client, kinds, namespaces, lease_namespace=lease_namespace), server_time(client)
     except ForbiddenError as error:
         hint = "" if namespaces else "; use --namespace to check only one that you may read"
         raise Failure(f"{error}{hint}") from error
-    findings = diagnose(snapshot, now)
+    findings = [*diagnose(snapshot, now), *_broken_plugins(installed)]
     if as_json:
         return findings, to_json(snapshot, findings).decode()
     return findings, describe(snapshot, findings, now, min(shutil.get_terminal_size().columns, 100))
 
 
-def _watch(client: "Client", namespaces: Sequence[str], lease_namespace: str | None, as_json: bool) -> NoReturn:
+def _broken_plugins(installed: Installed) -> Iterator["Finding"]:
+    """A plug-in that cannot be loaded is a finding and not an error, because the other jobs can still be checked."""
+    from pysedna.sedna.status.observe import clean
+    from pysedna.sedna.status.snapshot import Finding
+
+    for distribution, message in installed.failures.items():
+        title = f"The plug-in {distribution} does not work on this machine"
+        advice = "Repair or uninstall it. Until then, its jobs are checked only if their CRD is in the category sedna."
+        yield Finding(title, title, clean(message), advice, ("pip", "show", distribution), since="")
+
+
+def _watch(
+    client: "Client", installed: Installed, namespaces: Sequence[str], lease_namespace: str | None, as_json: bool
+) -> NoReturn:
     """Print what is wrong whenever that has changed. A cluster that cannot be read is reported, and read again."""
     from informers import InformersError
 
@@ -78,7 +96,7 @@ def _watch(client: "Client", namespaces: Sequence[str], lease_namespace: str | N
     while True:
         found: object
         try:
-            found, text = _check(client, namespaces, lease_namespace, as_json)
+            found, text = _check(client, installed, namespaces, lease_namespace, as_json)
         except (InformersError, Failure) as error:
             found = str(error)
             if found != last:

@@ -8,13 +8,20 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import pytest
 from click.testing import CliRunner, Result
 
-from informers import yaml
-from pysedna.cli import cli
+from informers import Client, yaml
+from informers.errors import ForbiddenError
+from informers.kinds import CRD
+from pysedna import crd
+from pysedna.cli import cli, status
 from pysedna.cli.plugins import GROUP
-from pysedna.sedna.api import KINDS
+from pysedna.localcluster import LocalCluster
+from pysedna.sedna.api import KINDS, crds
+from pysedna.sedna.api.common import MODEL
+from pysedna.testing import FakeClient
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "batch_inference"
 SOURCE = (EXAMPLE / "batch_inference.py").read_text()
@@ -31,6 +38,11 @@ BROKEN = {
     "cannot be loaded: No module named 'absent'": "import absent",
     "cannot be set up: setup cannot send requests": "def setup(manager, **_): manager.client.resources()",
 }
+
+
+class BatchInferenceJob(msgspec.Struct):
+    spec: dict[str, Any]
+
 
 Install = Callable[[str], None]
 
@@ -58,14 +70,14 @@ def run(*words: str, input: str | None = None) -> Result:
 
 
 def printed_crds() -> dict[str, Any]:
-    return {crd["spec"]["names"]["kind"]: crd for crd in yaml.load_all(run("crds").stdout)}
+    return {each["spec"]["names"]["kind"]: each for each in yaml.load_all(run("crds").stdout)}
 
 
 def test_crds_prints_the_definition_of_a_plug_in_in_the_category_of_sedna(install: Install) -> None:
     install(SOURCE)
     printed = printed_crds()
     assert list(printed) == [*KINDS, "BatchInferenceJob"]
-    assert all(crd["spec"]["names"]["categories"] == ["sedna"] for crd in printed.values())
+    assert all(each["spec"]["names"]["categories"] == ["sedna"] for each in printed.values())
 
 
 def test_crds_warns_of_a_kind_of_job_without_a_definition(install: Install) -> None:
@@ -112,3 +124,73 @@ def test_validate_does_not_take_every_field_named_template_for_a_pod(install: In
 def test_validate_accepts_other_kinds_in_the_group_of_a_plug_in(install: Install) -> None:
     install(SOURCE)
     assert run("validate", "-", input=JOB.replace("BatchInferenceJob", "Backup")).exit_code == 0
+
+
+def definition(*categories: str) -> dict[str, Any]:
+    return crd(BatchInferenceJob, "example.com/v1", categories=categories)
+
+
+def add_waiting_job(client: Client) -> None:
+    jobs = client.resource("example.com/v1", "BatchInferenceJob")
+    pending = {"type": "Pending", "status": "True", "reason": "ModelNotFound", "message": "no such Model"}
+    jobs.patch(jobs.create(yaml.load(JOB)).key, {"status": {"conditions": [pending]}}, subresource="status")
+
+
+@pytest.fixture
+def client(monkeypatch: pytest.MonkeyPatch) -> FakeClient:
+    """The cluster that `pysedna status` reads. It has the kinds of Sedna."""
+    client = FakeClient(kinds=crds())
+    monkeypatch.setattr(status, "connect", lambda *_: client)
+    return client
+
+
+@pytest.mark.parametrize(
+    ("is_installed", "categories"),
+    [(True, []), (False, ["sedna"]), (True, ["sedna"])],
+    ids=["installed", "in the category", "both"],
+)
+def test_status_reports_the_job_of_a_plug_in_once(install: Install, is_installed: bool, categories: list[str]) -> None:
+    if is_installed:
+        install(SOURCE)
+    with LocalCluster() as cluster:
+        cluster.install_crds([*crds(), definition(*categories)])
+        add_waiting_job(cluster.client)
+        result = run("status", "--kubeconfig", str(cluster.kubeconfig))
+    assert result.exit_code == 1
+    assert result.output.startswith("1 of 1 job needs attention.")
+    assert "Affects BatchInferenceJob default/nightly" in result.output
+
+
+def test_status_takes_neither_models_nor_kinds_of_other_projects_for_jobs(client: FakeClient) -> None:
+    client.resource(CRD).create(definition("all"))
+    add_waiting_job(client)
+    client.resource(MODEL).create(
+        {"metadata": {"name": "m", "namespace": "default"}, "spec": {"url": "/m", "format": "pb"}}
+    )
+    assert run("status").output == "Nothing is wrong. There are no jobs.\n"
+
+
+def test_status_says_how_to_install_the_missing_kind_of_a_plug_in(install: Install, client: FakeClient) -> None:
+    install(SOURCE)
+    result = run("status")
+    assert result.exit_code == 1
+    assert "are not installed\n  example.com/v1 BatchInferenceJob\n  Install them: pysedna crds |" in result.output
+
+
+@pytest.mark.parametrize("says", BROKEN)
+def test_status_names_a_broken_plug_in_and_still_checks_jobs(install: Install, client: FakeClient, says: str) -> None:
+    install(BROKEN[says])
+    client.resource(CRD).create(definition("sedna"))
+    add_waiting_job(client)
+    output = " ".join(run("status").output.split())
+    assert "Affects BatchInferenceJob default/nightly" in output
+    assert "The plug-in batch-inference does not work" in output
+    assert says in output
+
+
+def test_status_names_a_kind_that_the_user_may_not_list(client: FakeClient) -> None:
+    client.resource(CRD).create(definition("sedna"))
+    client.fail_next("list", "BatchInferenceJob", ForbiddenError("batchinferencejobs is forbidden"))
+    result = run("status")
+    assert result.exit_code == 1
+    assert "Jobs of the kind example.com/v1 BatchInferenceJob were not checked" in result.output

@@ -9,11 +9,11 @@ from urllib.parse import urlsplit
 
 from informers import Client, InformersError, NotFoundError, Object, ObjectKey
 from informers.errors import ForbiddenError, KindNotFoundError
-from informers.kinds import POD
+from informers.kinds import POD, GroupVersionKind
 from informers.objects.timestamps import rfc3339, unix_time
-from pysedna.sedna.api.common import DATASET
+from pysedna.sedna.api import KINDS
+from pysedna.sedna.api.common import CATEGORY, DATASET, GROUP, MODEL
 from pysedna.sedna.jobs.children import labels
-from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.sedna.status.observe import (
     JobRows,
     Pairs,
@@ -34,26 +34,42 @@ MOST = 500  # events per namespace
 BRIEFLY = 5.0  # seconds to wait for events: the page of a manager and its shutdown wait for them
 
 
-def read_cluster(client: Client, namespaces: Sequence[str] = (), *, lease_namespace: str | None = None) -> Snapshot:
+def read_cluster(
+    client: Client,
+    job_kinds: Sequence[GroupVersionKind],
+    namespaces: Sequence[str] = (),
+    *,
+    lease_namespace: str | None = None,
+) -> Snapshot:
     """Read the jobs in these namespaces (none: in all), their pods, the nodes and the Lease of the managers.
+
+    `job_kinds` are the kinds that the cluster is expected to serve. Other kinds of jobs in the category `sedna` are
+    read too, because the manager may have plug-ins that this machine does not have.
 
     Without `lease_namespace`, the Lease is looked for where `deploy/` puts it, and then in the client's namespace.
 
-    Raises the errors of the client if jobs or pods cannot be read. What else cannot be read is left out. Blocks until
-    the lease is renewed or expires.
+    Raises the errors of the client if pods or the jobs of Sedna's own kinds cannot be read. A plug-in's kind that the
+    user may not list is reported as `unchecked`. What else cannot be read is left out. Blocks until the lease is
+    renewed or expires.
     """
     places = [lease_namespace] if lease_namespace else [LEASE.namespace, client.namespace]
     leaders = (_leader(client, LEASE._replace(namespace=place)) for place in places)
     leader, now = next(filter(None, leaders), Leader()), server_time(client)
     pairs: Pairs = []
-    missing, workers = [], []
-    for kind in JOB_KINDS.values():
+    missing, unchecked, workers = [], [], []
+    kinds = [*job_kinds, *_other_job_kinds(client, job_kinds)]
+    for kind in kinds:
         try:
-            jobs = _read(client, kind.resource, namespaces)
+            jobs = _read(client, kind, namespaces)
         except KindNotFoundError as error:
-            missing.append(Unreadable(" ".join(kind.resource), rfc3339(now), str(error), missing=True))
+            missing.append(Unreadable(" ".join(kind), "", str(error), missing=True))
             continue
-        label = labels.name_label(kind.name)
+        except ForbiddenError as error:
+            if kind.group == GROUP and kind.kind in KINDS:
+                raise
+            unchecked.append(Unreadable(" ".join(kind), "", str(error)))
+            continue
+        label = labels.name_label(kind.kind)
         pods = _read(client, POD, namespaces, label)
         workers += pods
         pairs += [(job, [pod for pod in pods if _belongs(pod, job, label)]) for job in jobs]
@@ -63,13 +79,24 @@ def read_cluster(client: Client, namespaces: Sequence[str] = (), *, lease_namesp
         found = rows.update(pairs, read_warnings(client, namespaces), now)
     return Snapshot(
         cluster=urlsplit(client.server).hostname or "",
-        api=Server(True, rfc3339(now), synced=len(missing) < len(JOB_KINDS), unreadable=tuple(missing)),
+        api=Server(True, rfc3339(now), synced=len(missing) < len(kinds), unreadable=tuple(missing)),
         leader=leader,
         jobs=found,
         nodes=_nodes(client),
         datasets=datasets_of(_datasets(client, namespaces), found),
-        stopping=stopping_pods(workers, JOB_KINDS),
+        stopping=stopping_pods(workers, [kind.kind for kind in kinds]),
+        unchecked=tuple(unchecked),
     )
+
+
+def _other_job_kinds(client: Client, known: Sequence[GroupVersionKind]) -> list[GroupVersionKind]:
+    """The kinds in the category `sedna`, except for Model, Dataset and any version of the known kinds."""
+    skipped = {(kind.group, kind.kind) for kind in (*known, MODEL, DATASET)}
+    return [
+        GroupVersionKind(info.api_version, info.kind)
+        for info in client.resources()
+        if CATEGORY in info.categories and info.namespaced and (info.group, info.kind) not in skipped
+    ]
 
 
 def server_time(client: Client) -> float:

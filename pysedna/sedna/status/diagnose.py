@@ -31,7 +31,7 @@ def diagnose(snapshot: Snapshot, now: float) -> list[Finding]:
     for job in snapshot.jobs:
         for finding in causes(job, nodes, now):
             _add(found, finding)
-    for finding in (*_managers(snapshot, now), *_nodes(snapshot, now), *_datasets(snapshot)):
+    for finding in (*_managers(snapshot, now), *_nodes(snapshot, now), *_datasets(snapshot), *_unchecked(snapshot)):
         _add(found, finding)
     explained = [job for finding in found.values() for job in finding.jobs]
     for finding in overdue(snapshot, explained, now):
@@ -84,7 +84,7 @@ def _unreadable(api: Server) -> Iterator[Finding]:
         title = "Some kinds that the manager needs are not installed"
         advice = f"{until}Install them: pysedna crds | kubectl apply -f -"
         names = ", ".join(resource.name for resource in missing)
-        command: Sequence[str] = ("kubectl", "api-resources", "--api-group=sedna.io")
+        command: Sequence[str] = ("kubectl", "api-resources", "--categories=sedna")
         yield Finding(
             title, title, names, advice, command, min(resource.since for resource in missing), blocks=not api.synced
         )
@@ -94,6 +94,14 @@ def _unreadable(api: Server) -> Iterator[Finding]:
         command = ("kubectl", "describe", "clusterrole", "pysedna-manager")
         message, since = forbidden[0].message, min(resource.since for resource in forbidden)
         yield Finding(title, title, message, advice, command, since, blocks=not api.synced)
+
+
+def _unchecked(snapshot: Snapshot) -> Iterator[Finding]:
+    """The kinds of jobs that the user may not list. Without a finding, their jobs would seem to be healthy."""
+    for kind in snapshot.unchecked:
+        title = f"Jobs of the kind {kind.name} were not checked"
+        advice = "Ask for the permission to list them, or use --namespace to check a namespace in which you have it."
+        yield Finding(title, title, kind.message, advice, ("kubectl", "auth", "can-i", "--list"), kind.since)
 
 
 def _behind(controller: ControllerLoad, now: float) -> Finding:

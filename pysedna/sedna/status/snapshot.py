@@ -185,7 +185,7 @@ class ControllerLoad(_Value, frozen=True):
 
 
 class Unreadable(_Value, frozen=True):
-    """A kind that the API server does not let the manager read. `missing`: it does not exist there."""
+    """A kind that the API server does not let the manager or the user read. `missing`: it does not exist there."""
 
     name: str
     since: str
@@ -224,7 +224,8 @@ class ThisManager(_Value, frozen=True):
 class Snapshot(_Value, frozen=True):
     """Everything that is known. `nodes` is empty if they cannot be read.
 
-    `datasets`: only those in trouble, and those of jobs that learn in rounds.
+    `datasets`: only those in trouble, and those of jobs that learn in rounds. `unchecked`: the kinds of jobs that
+    the user of `pysedna status` may not list.
     """
 
     cluster: str
@@ -237,6 +238,7 @@ class Snapshot(_Value, frozen=True):
     manager: ThisManager | None = None
     datasets: tuple[Dataset, ...] = ()
     stopping: tuple[StoppingPod, ...] = ()
+    unchecked: tuple[Unreadable, ...] = ()
 
 
 class Finding(_Value, frozen=True):

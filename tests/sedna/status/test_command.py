@@ -96,7 +96,7 @@ def test_a_manager_that_renews_is_the_leader_regardless_of_its_clock(
     leases.create({"metadata": key._asdict(), "spec": {**STALE, "renewTime": ago(skew).replace("Z", ".000000Z")}})
     if renews:
         clock.sleep = lambda _: leases.patch(key, {"spec": {"renewTime": ago(skew - 2).replace("Z", ".000000Z")}})
-    leader = read_cluster(client).leader
+    leader = read_cluster(client, []).leader
     assert (leader.name, leader.expired) == (("gone", False) if renews else ("", True))
 
 

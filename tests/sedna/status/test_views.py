@@ -138,7 +138,10 @@ def test_both_views_know_of_an_ignored_edit_and_of_the_pod_of_a_deleted_job(monk
     view = ManagerView(manager, namespaces=(), links=None)
     with RunningManager(manager):
         eventually(lambda: view.snapshot().api.synced)
-        for snapshot in (view.snapshot(), read_cluster(client)):
+        for snapshot in (
+            view.snapshot(),
+            read_cluster(client, [federated_learning.FEDERATED_LEARNING.resource, reid.REID.resource]),
+        ):
             assert {finding.title for finding in diagnose(snapshot, time.time() + 3600)} >= {
                 "An edit of defects has not been applied",
                 "Deleted pods do not stop on node edge",
