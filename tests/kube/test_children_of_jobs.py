@@ -25,10 +25,10 @@ from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import references, resolve
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.children.workload import manifests, workloads_of
-from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.sedna.jobs.reconcile.inputs import with_inputs
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 from pysedna.testing import ControlPlane, reconcile_once
+from tests.sedna.jobs.kinds import JOB_KINDS
 
 pytestmark = pytest.mark.kube
 

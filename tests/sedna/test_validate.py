@@ -10,8 +10,8 @@ from click.testing import CliRunner
 
 from pysedna.cli import cli
 from pysedna.sedna.api import crds
-from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.sedna.validate import Validator
+from tests.sedna.jobs.kinds import JOB_KINDS
 
 ROOT = Path(__file__).parents[2]
 JOB = """\

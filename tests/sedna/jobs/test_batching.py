@@ -9,11 +9,11 @@ from functools import partial
 import pytest
 
 from pysedna.sedna.jobs import add_job_controller
-from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.sedna.jobs.reconcile.batching import BATCH_PERIOD
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
 from tests.sedna.jobs.federated_scene import FederatedScene
+from tests.sedna.jobs.kinds import JOB_KINDS
 
 AVAILABLE = {"status": world.rolled_out()}
 

@@ -22,9 +22,9 @@ from pysedna.sedna.edge import stages
 from pysedna.sedna.jobs import KeepsRunning, RunsToCompletion
 from pysedna.sedna.jobs.children import labels
 from pysedna.sedna.jobs.children.pod_state import may_run
-from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.testing import FakeClient, assert_converges
 from tests.sedna.jobs import make, world
+from tests.sedna.jobs.kinds import JOB_KINDS
 from tests.sedna.jobs.recording_sink import RecordingSink
 
 pytestmark = pytest.mark.slow

@@ -14,9 +14,9 @@ from pysedna.controller import Manager, add_finalizer, remove_finalizer
 from pysedna.localcluster.controllers import setup_nodes
 from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import add_job_controller
-from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.sedna.jobs.learning.lifecycle import WAITING_FOR_SAMPLES
 from tests.sedna.jobs import make
+from tests.sedna.jobs.kinds import JOB_KINDS
 from tests.support.cluster import Cluster
 from tests.support.managers import RunningManager
 from tests.support.waiting import eventually

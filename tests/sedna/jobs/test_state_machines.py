@@ -22,10 +22,10 @@ from informers.errors import ConflictError, InvalidError, RequestTimeout, Servic
 from pysedna.sedna.jobs import KeepsRunning, RunsToCompletion, add_job_controller
 from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.job import read_job
-from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.sedna.jobs.reconcile import controller
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
+from tests.sedna.jobs.kinds import JOB_KINDS
 
 JOBS = ("a", "b", "c")  # the first two are of one kind, the last is of another
 COMPLETING = [kind for kind in JOB_KINDS.values() if isinstance(kind.lifecycle, RunsToCompletion)]

@@ -18,11 +18,11 @@ from pysedna.sedna.edge import Key
 from pysedna.sedna.edge.frames import Report, encode
 from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.worker import Worker
-from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.sedna.jobs.reconcile.controller import add_job_controller
 from pysedna.sedna.jobs.reconcile.takeover import drift
 from pysedna.testing import FakeRecorder
 from tests.sedna.jobs import make, world
+from tests.sedna.jobs.kinds import JOB_KINDS
 from tests.sedna.jobs.learning_scene import NewScene
 
 SEDNA = "sedna.io/v1alpha1"

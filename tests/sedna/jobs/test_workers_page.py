@@ -15,8 +15,8 @@ from pysedna.sedna.edge.reports import status_change
 from pysedna.sedna.edge.stages import put
 from pysedna.sedna.jobs.children.job import read_job
 from pysedna.sedna.jobs.children.problems import Problem
-from pysedna.sedna.jobs.kinds import JOB_KINDS
 from tests.sedna.jobs import make
+from tests.sedna.jobs.kinds import JOB_KINDS
 
 PAGE = (Path(__file__).parents[3] / "docs/sedna/workers.md").read_text()
 SECTIONS = dict(re.findall(r"^#+ ([^\n]+)\n(.*?)(?=^#|\Z)", PAGE, re.MULTILINE | re.DOTALL))

@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from informers import Object
-from pysedna.sedna.jobs.kinds import JOB_KINDS
 from pysedna.sedna.status.diagnose import diagnose
 from pysedna.sedna.status.observe import datasets_of, job_of, node_of, stopping_pods
 from pysedna.sedna.status.snapshot import Finding, Server, Snapshot
 from tests.sedna.jobs import world
+from tests.sedna.jobs.kinds import JOB_KINDS
 from tests.sedna.jobs.learning_scene import LearningScene
 from tests.sedna.status.status_scenes import FL, IL, NOW, ago, condition, job, node, pod, running, waiting
 

@@ -1,4 +1,4 @@
-"""The kinds of jobs that this package has controllers for, by name."""
+"""Sedna's own kinds of jobs by name, without those of installed plug-ins."""
 
 from __future__ import annotations
 
