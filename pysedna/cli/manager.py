@@ -16,12 +16,11 @@ from pysedna.cli.manager_options import SUBDOMAIN, ManagerOptions, manager_optio
 from pysedna.cli.plugins import load_controllers
 
 if TYPE_CHECKING:
-    from informers import Client
     from pysedna.controller import Manager
     from pysedna.sedna.edge import HostPaths
 
 _log = logging.getLogger(__name__)
-_HINT_SECONDS = 2.0  # for which the start may wait to find out whether the CRDs are installed
+_HINT_SECONDS = 2.0  # for which the start may wait to find out whether a CRD is installed
 
 
 def _url(context: click.Context, option: click.Parameter, value: str | None) -> str | None:
@@ -151,20 +150,21 @@ def command(
         if options.http:
             links = sink.status if isinstance(sink, Claims) else None
             add_status_page(manager, namespaces=options.namespaces, links=links)
-        _warn_without_crds(manager.client)
+        _warn_without_crds(manager)
 
     options.run(add_to)
 
 
-def _warn_without_crds(client: "Client") -> None:
-    """Log how to install the Sedna kinds if they are missing. The manager itself waits until they exist."""
+def _warn_without_crds(manager: "Manager") -> None:
+    """Log how to install the kinds of the controllers if one is missing. The manager itself waits until they exist."""
     from informers import InformersError
     from informers.errors import KindNotFoundError
-    from pysedna.sedna.api.common import API_VERSION
 
-    try:
-        client.resource(API_VERSION, "Model").info(timeout=_HINT_SECONDS)
-    except KindNotFoundError:
-        _log.warning("waiting for the Sedna kinds, which are not installed; run: pysedna crds | kubectl apply -f -")
-    except InformersError:
-        pass  # the manager tries again, and reports this failure
+    for controller in manager.controllers():
+        try:
+            manager.client.resource(controller.kind).info(timeout=_HINT_SECONDS)
+        except KindNotFoundError:
+            _log.warning("the kind %s is not installed; run: pysedna crds | kubectl apply -f -", controller.kind[1])
+            return
+        except InformersError:
+            return  # the manager tries again, and reports this failure

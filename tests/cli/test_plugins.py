@@ -15,8 +15,9 @@ from click.testing import CliRunner, Result
 from informers import Client, yaml
 from informers.errors import ForbiddenError
 from informers.kinds import CRD
-from pysedna import crd
+from pysedna import Manager, crd
 from pysedna.cli import cli, status
+from pysedna.cli.manager_options import ManagerOptions
 from pysedna.cli.plugins import GROUP
 from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import KINDS, crds
@@ -194,3 +195,13 @@ def test_status_names_a_kind_that_the_user_may_not_list(client: FakeClient) -> N
     result = run("status")
     assert result.exit_code == 1
     assert "Jobs of the kind example.com/v1 BatchInferenceJob were not checked" in result.output
+
+
+def test_the_manager_says_how_to_install_the_missing_kind_of_a_plug_in(
+    install: Install, client: FakeClient, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    install(SOURCE)
+    monkeypatch.setattr("pysedna.cli.manager.set_up_logging", lambda *_, **__: None)
+    monkeypatch.setattr(ManagerOptions, "run", lambda _, add_to: add_to(Manager(client, name="test", http=None)))
+    run("manager")
+    assert "the kind BatchInferenceJob is not installed; run: pysedna crds | kubectl apply -f -" in caplog.messages
