@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 import tomllib
 from collections.abc import Callable, Iterator
+from itertools import product
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +19,7 @@ from informers.kinds import CRD
 from pysedna import Manager, crd
 from pysedna.cli import cli, status
 from pysedna.cli.manager_options import ManagerOptions
-from pysedna.cli.plugins import GROUP
+from pysedna.cli.plugins import GROUP, load_controllers
 from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.api.common import MODEL
@@ -205,3 +206,13 @@ def test_the_manager_says_how_to_install_the_missing_kind_of_a_plug_in(
     monkeypatch.setattr(ManagerOptions, "run", lambda _, add_to: add_to(Manager(client, name="test", http=None)))
     run("manager")
     assert "the kind BatchInferenceJob is not installed; run: pysedna crds | kubectl apply -f -" in caplog.messages
+
+
+def test_the_role_of_the_example_grants_exactly_what_its_kind_needs(install: Install) -> None:
+    install(SOURCE)
+    manager = Manager(FakeClient(), name="test", http=None)
+    load_controllers("batchinferencejob")[0](manager)
+    needed = {(each.api_group, each.resource, each.verb) for each in manager.permissions(printed_crds().values())}
+    role, _ = yaml.load_all((EXAMPLE / "rbac.yaml").read_text())
+    granted = {each for rule in role["rules"] for each in product(rule["apiGroups"], rule["resources"], rule["verbs"])}
+    assert granted == {each for each in needed if each[0] == "example.com"}
