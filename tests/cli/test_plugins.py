@@ -16,6 +16,7 @@ from click.testing import CliRunner, Result
 from informers import Client, yaml
 from informers.errors import ForbiddenError
 from informers.kinds import CRD
+from informers.objects.timestamps import unix_time
 from pysedna import Manager, crd
 from pysedna.cli import cli, status
 from pysedna.cli.manager_options import ManagerOptions
@@ -216,3 +217,13 @@ def test_the_role_of_the_example_grants_exactly_what_its_kind_needs(install: Ins
     role, _ = yaml.load_all((EXAMPLE / "rbac.yaml").read_text())
     granted = {each for rule in role["rules"] for each in product(rule["apiGroups"], rule["resources"], rule["verbs"])}
     assert granted == {each for each in needed if each[0] == "example.com"}
+
+
+def test_status_suggests_that_the_manager_lacks_the_plug_in_of_an_unhandled_job(
+    client: FakeClient, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    client.resource(CRD).create(definition("sedna"))
+    job = client.resource("example.com/v1", "BatchInferenceJob").create(yaml.load(JOB))
+    later = unix_time(job.creation_timestamp, 0.0) + 3600
+    monkeypatch.setattr("pysedna.sedna.status.cluster_view.server_time", lambda _: later)
+    assert "The manager also needs the plug-in for this kind." in " ".join(run("status").output.split())

@@ -12,6 +12,7 @@ from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from informers.objects.timestamps import rfc3339, unix_time
+from pysedna.sedna.api import KINDS
 from pysedna.sedna.edge import stages
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.jobs.learning.edge_controller import HOT_UPDATE_SECONDS
@@ -102,6 +103,7 @@ def _for_manager(job: Job) -> Iterator[Wait]:
     advice = "Check that a manager is running, and that its options --controllers and --namespace include the job."
     if job.state == "starting" and not job.conditions and not job.workers:
         title = f"No manager handles {job.kind}s"
+        advice += "" if job.kind in KINDS else " The manager also needs the plug-in for this kind."
         yield Wait(Finding(title, title, "", advice, _MANAGER, job.created, jobs=(job.id,)), UNSEEN)
     elif job.edited:
         title, message = f"An edit of {job.name} has not been applied", "The status is that of an earlier spec."
