@@ -11,6 +11,7 @@ import weakref
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Protocol
 
+from workqueue.arguments import checked
 from workqueue.core import Statistics
 
 if TYPE_CHECKING:
@@ -65,6 +66,7 @@ class PrometheusQueueMetrics:
     :raises ValueError: one of the names is already registered there
     """
 
+    @checked
     def __init__(self, registry: CollectorRegistry | None = None, *, labels: Sequence[str] = ("name",)) -> None:
         from prometheus_client import CollectorRegistry, Histogram
 

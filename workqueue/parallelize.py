@@ -5,7 +5,10 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 
+from workqueue.arguments import checked, not_coroutine
 
+
+@checked
 def parallelize(
     workers: int,
     pieces: int,
@@ -29,8 +32,8 @@ def parallelize(
     :raises ValueError: `workers` or `chunk_size` is below 1, or `pieces` is negative
     """
     for name, value, least in (("workers", workers, 1), ("pieces", pieces, 0), ("chunk_size", chunk_size, 1)):
-        if not isinstance(value, int) or value < least:
-            raise ValueError(f"{name} must be at least {least} and an integer, not {value!r}")
+        if value < least:
+            raise ValueError(f"{name} must be at least {least}, not {value!r}")
     chunks = iter(range(0, pieces, chunk_size))
     failures: dict[int, BaseException] = {}
     lock = threading.Lock()
@@ -49,7 +52,7 @@ def parallelize(
                 if stopped():
                     return
                 try:
-                    fn(piece)
+                    not_coroutine(fn(piece), "fn")
                 except BaseException as error:  # noqa: BLE001  # all are reported together to the caller
                     failures[piece] = error
 

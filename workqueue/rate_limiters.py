@@ -16,6 +16,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Hashable
 from typing import Generic, Protocol, TypeVar, runtime_checkable
 
+from workqueue.arguments import checked
 from workqueue.clock import Clock, MonotonicClock, validate_delay
 from workqueue.fork import after_fork
 
@@ -151,6 +152,7 @@ class ItemExponentialFailureRateLimiter(_PerItemRateLimiter[T]):
     :param clock: measures how long items have been idle
     """
 
+    @checked
     def __init__(self, base_delay: float, max_delay: float, *, clock: Clock | None = None) -> None:
         validate_delay(base_delay, "base_delay")
         validate_delay(max_delay, "max_delay")
@@ -173,6 +175,7 @@ class ItemFastSlowRateLimiter(_PerItemRateLimiter[T]):
     :param clock: measures how long items have been idle
     """
 
+    @checked
     def __init__(
         self, fast_delay: float, slow_delay: float, max_fast_attempts: int, *, clock: Clock | None = None
     ) -> None:
@@ -201,8 +204,9 @@ class BucketRateLimiter(RateLimiter[Hashable]):
     :raises ValueError: `qps` is not positive and finite, or `burst` is below 1
     """
 
+    @checked
     def __init__(self, qps: float, burst: int, *, clock: Clock | None = None) -> None:
-        if not (isinstance(qps, int | float) and 0 < qps < math.inf):
+        if not 0 < qps < math.inf:
             raise ValueError(f"qps must be above 0 and finite, not {qps!r}")
         if not burst >= 1:
             raise ValueError(f"burst must be at least 1, not {burst!r}")
@@ -259,9 +263,10 @@ class MaxOfRateLimiter(RateLimiter[T], UsageAware):
     :raises ValueError: no limiter is given
     """
 
+    @checked
     def __init__(self, *limiters: RateLimiter[T]) -> None:
-        if not limiters or not all(hasattr(limiter, "when") for limiter in limiters):
-            raise ValueError(f"MaxOfRateLimiter needs at least one rate limiter, and one per argument; got {limiters}")
+        if not limiters:
+            raise ValueError("MaxOfRateLimiter needs at least one rate limiter")
         self._limiters = limiters
 
     def when(self, item: T, /) -> float:
@@ -301,6 +306,7 @@ class WithMaxWaitRateLimiter(RateLimiter[T], UsageAware):
     :param max_delay: seconds; longer delays are shortened to this
     """
 
+    @checked
     def __init__(self, limiter: RateLimiter[T], max_delay: float) -> None:
         validate_delay(max_delay, "max_delay")
         self._limiter = limiter
@@ -320,6 +326,7 @@ class WithMaxWaitRateLimiter(RateLimiter[T], UsageAware):
             self._limiter.watch_usage(in_use)
 
 
+@checked
 def default_controller_rate_limiter(*, clock: Clock | None = None) -> RateLimiter[Hashable]:
     """client-go's default: exponential per item from 5 ms to 1000 s, and 10 per second with bursts of 100 overall.
 
@@ -330,6 +337,7 @@ def default_controller_rate_limiter(*, clock: Clock | None = None) -> RateLimite
     return MaxOfRateLimiter[Hashable](per_item, BucketRateLimiter(10.0, 100, clock=clock))
 
 
+@checked
 def default_item_based_rate_limiter(*, clock: Clock | None = None) -> RateLimiter[Hashable]:
     """client-go's default per item: exponential from 1 ms to 1000 s.
 

@@ -15,6 +15,7 @@ from collections.abc import Hashable
 from operator import index
 from typing import Generic, TypeVar
 
+from workqueue.arguments import checked
 from workqueue.clock import Clock, MonotonicClock, validate_seconds
 from workqueue.core import Entry, QueueState, Statistics, require_hashable
 from workqueue.metrics import QueueMetrics, QueueMetricsProvider
@@ -32,6 +33,7 @@ class QueueShell(ABC, Generic[T]):
     not call its methods from a signal handler or a finalizer. See `WorkQueue` for the arguments.
     """
 
+    @checked
     def __init__(
         self,
         name: str = "",

@@ -1,0 +1,331 @@
+"""`checked`: a decorator that checks the arguments of each call against their annotations.
+
+Without a check, the text "false" switches a flag on, a single name is read as a list of letters, and an ``async def``
+callback is called but never runs. So constructors, registrations and requests raise a TypeError that names the
+argument, what is allowed and what was given. Hot paths such as `WorkQueue.add` are not checked.
+
+Each annotation becomes a `Rule` at the first call of its function. The rules are stricter than a type checker where
+Python would hide a mistake: a bool is not a number, a string or a dict is not a list, and a callback may be async or
+a generator only if its annotation says so. Ranges of values are checked by the functions themselves.
+
+All packages of the distribution use this module. It lives here because `workqueue` is the one that the others import.
+"""
+
+from __future__ import annotations
+
+import functools
+import inspect
+import numbers
+import re
+import reprlib
+from collections import abc
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from types import CoroutineType, NoneType, UnionType
+from typing import Annotated, Any, Literal, TypeVar, Union, Unpack, cast, get_args, get_origin, get_type_hints
+
+F = TypeVar("F", bound=Callable[..., Any])
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True)
+class Rule:
+    """The values that an argument allows. In ``Annotated[T, Rule(...)]``, the rule replaces the one for `T`."""
+
+    expected: str
+    """Describes the allowed values. In an error message, this text follows the word "expected"."""
+    accepts: Callable[[Any], bool]
+
+
+ANYTHING = Rule("anything", lambda value: True)
+
+_PLAIN_TYPES = {
+    object: ANYTHING,
+    Any: ANYTHING,
+    NoneType: Rule("None", lambda value: value is None),
+    bool: Rule("True or False", lambda value: isinstance(value, bool)),
+    int: Rule("an integer", lambda value: isinstance(value, (int, numbers.Integral)) and type(value) is not bool),
+    float: Rule("a number", lambda value: isinstance(value, (float, int, numbers.Real)) and type(value) is not bool),
+    str: Rule("a string", lambda value: isinstance(value, str)),
+    bytes: Rule("bytes", lambda value: isinstance(value, bytes)),
+    type: Rule("a class", lambda value: isinstance(value, type)),
+}
+_ASYNC_RESULTS = (abc.Awaitable, abc.Coroutine)
+_GENERATOR_RESULTS = (abc.Iterable, abc.Iterator)
+
+
+class Checker:
+    """A decorator that checks arguments. On a class, such as a dataclass, it checks those of the constructor.
+
+    :param show: returns the text for a wrong value in an error message
+    """
+
+    def __init__(self, show: Callable[[object], str]) -> None:
+        self._show = show
+
+    def __call__(self, function: F) -> F:
+        if isinstance(function, type):
+            cls: Any = function
+            cls.__init__ = self._wrap(cls.__init__)
+            return cast(F, cls)
+        return cast(F, self._wrap(function))
+
+    def value(self, value: object, argument: str, rule: Rule) -> None:
+        """Check one value in a function that is not decorated. Raises TypeError unless `rule` accepts the value."""
+        if not rule.accepts(value):
+            raise self._error(value, argument, rule)
+
+    def _wrap(self, function: Callable[..., Any]) -> Callable[..., Any]:
+        # An annotation may name a class that its module has not defined yet, so the rules are built at the first call.
+        parameters = functools.cache(lambda: Parameters(function))
+
+        @functools.wraps(function)
+        def check_and_call(*args: Any, **kwargs: Any) -> Any:
+            __tracebackhide__ = True  # pytest then shows the caller's line
+            if (wrong := parameters().first_wrong(args, kwargs)) is None:
+                return function(*args, **kwargs)
+            argument, value, rule = wrong
+            error = self._error(value, argument, rule)
+            if description := _description(function, args, argument):
+                error.add_note(description)
+            raise error
+
+        return check_and_call
+
+    def _error(self, value: object, argument: str, rule: Rule) -> TypeError:
+        # An argument of the type bytes is a payload, such as a password for stdin, so its value is not shown.
+        shown = type(value).__name__ if rule.accepts(b"") else _function_header(value) or self._show(value)
+        return TypeError(f"{argument}: expected {rule.expected}, got {shown}")
+
+
+checked = Checker(reprlib.repr)
+
+
+def not_coroutine(result: T, argument: str) -> T:
+    """Return the result of a callback. Raises TypeError if the result is a coroutine, which nobody would await.
+
+    `checked` rejects an ``async def`` function, but cannot know that a lambda or a decorator will call one.
+    """
+    if isinstance(result, CoroutineType):
+        result.close()
+        raise TypeError(f"{argument}: returned a coroutine of {result.__qualname__}, which would never run")
+    return result
+
+
+class Parameters:
+    """The rules for the parameters of one function."""
+
+    def __init__(self, function: Callable[..., Any]) -> None:
+        self.by_position: list[tuple[str, Rule]] = []
+        self.by_keyword: dict[str, Rule] = {}
+        self.rest: tuple[str, Rule] | None = None
+        """The name and the rule of ``*args``."""
+        self._name = function.__qualname__
+        self._has_options = False
+        for name, parameter in inspect.signature(function).parameters.items():
+            annotation = _evaluate(parameter.annotation, function)
+            if parameter.kind is parameter.VAR_POSITIONAL:
+                self.rest = name, rule_for(annotation)
+            elif get_origin(annotation) is Unpack:
+                options = get_type_hints(get_args(annotation)[0], include_extras=True)
+                self.by_keyword |= {option: rule_for(hint) for option, hint in options.items()}
+                self._has_options = True
+            elif parameter.kind is not parameter.VAR_KEYWORD:
+                self.by_keyword[name] = rule_for(annotation)
+                if parameter.kind is not parameter.KEYWORD_ONLY:
+                    self.by_position.append((name, self.by_keyword[name]))
+
+    def first_wrong(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[str, Any, Rule] | None:
+        """Return the name, value and rule of the first wrong argument. Missing arguments are left to Python."""
+        for (name, rule), value in zip(self.by_position, args, strict=False):
+            if rule is not ANYTHING and not rule.accepts(value):
+                return name, value, rule
+        if self.rest is not None:
+            name, rule = self.rest
+            for value in args[len(self.by_position) :]:
+                if not rule.accepts(value):
+                    return name, value, rule
+        for name, value in kwargs.items():
+            if self._has_options and name not in self.by_keyword:  # Python accepts any keyword for **options
+                known = ", ".join(keyword for keyword in self.by_keyword if keyword not in ("self", "cls"))
+                raise TypeError(f"{self._name}() got an unexpected keyword argument {name!r}; it takes {known}")
+            rule = self.by_keyword.get(name, ANYTHING)
+            if not rule.accepts(value):
+                return name, value, rule
+        return None
+
+
+def rule_for(annotation: Any) -> Rule:
+    """Return the rule for an evaluated annotation. A type variable allows anything."""
+    origin, arguments = get_origin(annotation) or annotation, get_args(annotation)
+    if origin is Annotated:
+        return next((extra for extra in arguments if isinstance(extra, Rule)), None) or rule_for(arguments[0])
+    if origin in (Union, UnionType):
+        return _any_of([rule_for(argument) for argument in arguments])
+    if origin is Literal:
+        return _any_of([_literal(choice) for choice in arguments])
+    if origin in _PLAIN_TYPES:
+        return _PLAIN_TYPES[origin]
+    if origin is abc.Callable:
+        return _callback(*arguments) if arguments else _callback(..., Any)
+    if origin in (abc.Mapping, dict):
+        return _mapping(origin, rule_for(arguments[1]) if arguments else ANYTHING)
+    if origin is tuple and arguments and ... not in arguments:
+        return _tuple([rule_for(argument) for argument in arguments])
+    if origin in (abc.Iterable, abc.Collection, abc.Sequence, list, tuple, set, frozenset):
+        container = abc.Iterable if origin is abc.Iterable else abc.Collection
+        return _list(container, rule_for(arguments[0]) if arguments else ANYTHING)
+    if getattr(origin, "_is_protocol", False):
+        return _protocol(origin)
+    if isinstance(origin, type):
+        return Rule(_a(_class_name(origin)), lambda value: isinstance(value, origin))
+    return ANYTHING
+
+
+def _any_of(rules: Sequence[Rule]) -> Rule:
+    if ANYTHING in rules:
+        return ANYTHING
+
+    def accepts(value: object) -> bool:
+        for rule in rules:  # noqa: SIM110 - any() with a generator takes twice as long
+            if rule.accepts(value):
+                return True
+        return False
+
+    *others, last = dict.fromkeys(rule.expected for rule in rules)
+    return Rule(f"{', '.join(others)} or {last}" if others else last, accepts)
+
+
+def _literal(choice: object) -> Rule:
+    return Rule(repr(choice), lambda value: isinstance(value, type(choice)) and value == choice)
+
+
+def _mapping(container: type[Any], item: Rule) -> Rule:
+    if item is ANYTHING:
+        return Rule("a dict", lambda value: isinstance(value, container))
+    return Rule(
+        f"a dict (each value {item.expected})",
+        lambda value: isinstance(value, container) and all(map(item.accepts, value.values())),
+    )
+
+
+def _tuple(items: Sequence[Rule]) -> Rule:
+    def accepts(value: object) -> bool:
+        if not isinstance(value, tuple | list) or len(value) != len(items):
+            return False
+        return all(item.accepts(each) for item, each in zip(items, value, strict=True))
+
+    return Rule(f"a tuple ({', '.join(item.expected for item in items)})", accepts)
+
+
+def _list(container: type[Any], item: Rule) -> Rule:
+    def accepts(value: Any) -> bool:
+        # A string would be iterated character by character, and a dict key by key.
+        if not isinstance(value, container) or isinstance(value, str | bytes | Mapping):
+            return False
+        return isinstance(value, abc.Iterator) or all(map(item.accepts, value))  # an iterator would be used up
+
+    return Rule("a list" if item is ANYTHING else f"a list (each item {item.expected})", accepts)
+
+
+def _callback(parameters: Any, result: Any) -> Rule:
+    count = len(parameters) if isinstance(parameters, list) else None
+    expected = "a function" if count is None else f"a function of ({', '.join(map(_type_name, parameters))})"
+    if not _may_return(result, _ASYNC_RESULTS):
+        expected = f"{expected} that is not async"
+    return Rule(expected, lambda value: _can_call(value, count, (), result))
+
+
+def _protocol(protocol: type[Any]) -> Rule:
+    members = {name: member for base in protocol.__mro__ for name, member in vars(base).items() if name[0] != "_"}
+    methods = {name: _method(member) for name, member in members.items() if inspect.isfunction(member)}
+
+    def accepts(value: object) -> bool:
+        if isinstance(value, type) or not all(hasattr(value, name) for name in members):
+            return False
+        return all(_can_call(getattr(value, name), *method) for name, method in methods.items())
+
+    shown = ", ".join(f"{name}()" for name in methods) or ", ".join(members)
+    return Rule(f"{_a(protocol.__name__)} (an instance with {shown})", accepts)
+
+
+def _method(function: Callable[..., Any]) -> tuple[int, list[str], Any]:
+    """Return the number of positional arguments, the keywords and the result that a method of a protocol requires."""
+    signature = inspect.signature(function)
+    _self, *required = (each for each in signature.parameters.values() if each.default is each.empty)
+    count = sum(each.kind in (each.POSITIONAL_ONLY, each.POSITIONAL_OR_KEYWORD) for each in required)
+    keywords = [each.name for each in required if each.kind is each.KEYWORD_ONLY]
+    is_async = inspect.iscoroutinefunction(function)
+    return count, keywords, abc.Awaitable if is_async else _evaluate(signature.return_annotation, function)
+
+
+def _can_call(function: Any, count: int | None, keywords: Iterable[str], result: Any) -> bool:
+    """Whether `function` takes these arguments, and a call runs its body or returns what `result` allows."""
+    if not callable(function):
+        return False
+    for code in (function, type(function).__call__):
+        if inspect.iscoroutinefunction(code) and not _may_return(result, _ASYNC_RESULTS):
+            return False
+        if inspect.isgeneratorfunction(code) and not _may_return(result, _GENERATOR_RESULTS):
+            return False
+        if inspect.isasyncgenfunction(code):
+            return False
+    try:
+        # A decorator may supply arguments, so the signature of the function that it wraps does not count.
+        signature = inspect.signature(function, follow_wrapped=False)
+    except ValueError:  # some functions written in C have no signature
+        return True
+    try:
+        if count is not None:
+            signature.bind(*range(count), **dict.fromkeys(keywords))
+    except TypeError:
+        return False
+    return True
+
+
+def _may_return(result: Any, classes: Sequence[object]) -> bool:
+    choices = get_args(result) if get_origin(result) in (Union, UnionType) else [result]
+    return any((get_origin(choice) or choice) in classes for choice in choices)
+
+
+def _evaluate(annotation: Any, function: Callable[..., Any]) -> Any:
+    """Evaluate an annotation. It counts as Any if it is missing, or if only type checkers import one of its names."""
+    if annotation is inspect.Parameter.empty:
+        return Any
+    try:
+        return eval(annotation, inspect.unwrap(function).__globals__) if isinstance(annotation, str) else annotation
+    except NameError:
+        return Any
+
+
+def _type_name(annotation: Any) -> str:
+    cls = get_origin(annotation) or annotation
+    return cls.__name__ if isinstance(cls, type) and cls not in (Any, Union, UnionType) else "object"
+
+
+def _class_name(cls: type[Any]) -> str:
+    """Return the name of a class. asyncio and informers have an Event too, so that of threading gets its module."""
+    return f"threading.{cls.__name__}" if cls.__module__ == "threading" else cls.__name__
+
+
+def _a(noun: str) -> str:
+    return f"an {noun}" if noun[0] in "AEIO" else f"a {noun}"
+
+
+def _function_header(value: Any) -> str:
+    """Return text such as "async def handle(obj)" for a function or a method, and "" for any other value."""
+    if not (inspect.isfunction(value) or inspect.ismethod(value)):
+        return ""
+    names = ", ".join(inspect.signature(value).parameters)
+    if value.__name__ == "<lambda>":
+        return f"lambda {names}".rstrip()
+    is_async = inspect.iscoroutinefunction(value) or inspect.isasyncgenfunction(value)
+    yields = inspect.isgeneratorfunction(value) or inspect.isasyncgenfunction(value)
+    return f"{'async ' if is_async else ''}def {value.__name__}({names}){', which yields' if yields else ''}"
+
+
+def _description(function: Callable[..., Any], args: Sequence[Any], argument: str) -> str:
+    """Return what the docstring says about a parameter, such as its unit; "" if the docstring says nothing."""
+    documented = type(args[0]) if function.__name__ == "__init__" else function
+    found = re.search(rf"^:param {argument}:(.*(?:\n .*)*)", inspect.getdoc(documented) or "", re.MULTILINE)
+    return f"{documented.__qualname__}, {argument}: {' '.join(found[1].split())}" if found else ""
