@@ -70,17 +70,17 @@ from informers.errors import (
     UnsupportedMediaTypeError,
     YAMLError,
 )
-from informers.key import ObjectKey
+from informers.key import KeyLike, ObjectKey
 from informers.kinds import GroupVersionKind
 from informers.list_watch import ListWatch, ObjectList, WatchEvent, WatchStream
-from informers.objects.models import Kind, kind_of, to_json
+from informers.objects.models import Kind, ObjectLike, kind_of, to_json
 from informers.objects.object import Object, OwnerReference
 from informers.objects.selectors import FieldSelector, LabelSelector
 from informers.objects.views import MappingView, thaw
 from informers.rest.client import Client
 from informers.rest.request import CommandResult, ResourceInfo
 from informers.rest.resource import Resource
-from informers.rest.wait_until import retry_on_conflict
+from informers.rest.retry import retry_on_conflict
 from informers.transport.impersonation import Impersonation
 from informers.transport.transport import RequestTrace
 
@@ -121,6 +121,7 @@ __all__ = [
     "InternalError",
     "InvalidError",
     "InvalidNameError",
+    "KeyLike",
     "KindNotFoundError",
     "Kind",
     "LabelSelector",
@@ -135,6 +136,7 @@ __all__ = [
     "NotFoundError",
     "Object",
     "ObjectKey",
+    "ObjectLike",
     "ObjectList",
     "OwnerReference",
     "ReflectorConfig",

@@ -30,8 +30,8 @@ InformersError
 ├── ConfigError                      the kubeconfig or in-cluster configuration is invalid
 ├── YAMLError                        (also ValueError) the text is not YAML that kubectl would read
 ├── SelectorError                    (also ValueError) invalid label or field selector
-├── ScopeError                       (also ValueError) a cluster-scoped kind was requested in a namespace
-├── InvalidNameError                 (also ValueError) a name or namespace cannot be part of a URL
+├── ScopeError                       (also ValueError) a namespace is missing, or given for a cluster-scoped kind
+├── InvalidNameError                 (also ValueError) no object can have this name or namespace
 ├── CommandError                     a command in a container failed
 ├── ClientClosed                     the client was closed
 ├── SyncError                        a cache did not sync; the message says why

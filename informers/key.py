@@ -6,10 +6,12 @@ Queues, indexes, tombstones, errors and log messages refer to objects by key. Th
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any, NamedTuple
+from collections.abc import Mapping, Sequence
+from typing import Annotated, Any, NamedTuple, Protocol, TypeAlias
 
-from informers.arguments import expect
+from informers.arguments import checked
+from informers.redaction import brief_repr
+from workqueue.arguments import Rule
 
 
 class ObjectKey(NamedTuple):
@@ -32,8 +34,11 @@ class ObjectKey(NamedTuple):
         """The inverse of ``str(key)``, like client-go's ``SplitMetaNamespaceKey``.
 
         :param text: ``namespace/name`` or ``name``
+        :raises TypeError: `text` is not a string
         :raises ValueError: more than one slash, an empty name, or an empty namespace before a slash
         """
+        if not isinstance(text, str):  # `checked` would double the time of a lister's get
+            raise TypeError(f"text: expected a string, got {brief_repr(text)}")
         namespace, slash, name = text.partition("/")
         if not slash:
             namespace, name = "", namespace
@@ -46,17 +51,40 @@ class ObjectKey(NamedTuple):
         return cls(namespace, name)
 
 
-def as_key(key: object) -> ObjectKey:
-    """Return the key that a key in any form, or an object or model, stands for. Raises TypeError and ValueError."""
-    match key:
-        case ObjectKey():
-            return key
-        case str():
-            return ObjectKey.parse(key)
-        case str(namespace), str(name):
-            return ObjectKey(namespace, name)
+class Model(Protocol):
+    """An instance of a model class. Models have no common base class, but each has metadata."""
+
+    @property
+    def metadata(self) -> object: ...
+
+
+def _has_key(value: object) -> bool:
+    match value:
+        case str() | (str() | None, str()):
+            return True
+    name = _field(_field(value, "metadata"), "name")
+    return isinstance(name, str) and name != ""
+
+
+_KEY = Rule('an ObjectKey, "namespace/name", or an object with a metadata.name', _has_key)
+
+KeyLike: TypeAlias = Annotated[ObjectKey | str | tuple[str, str] | Mapping[str, Any] | Model, _KEY]
+"""An `ObjectKey`, its text, a pair (namespace, name), or the object that has the key."""
+
+
+def as_key(key: Any) -> ObjectKey:
+    """Return the key that a `KeyLike` stands for. Every function that takes a key uses this.
+
+    Raises TypeError for any other value, and ValueError for malformed text.
+    """
+    if type(key) is ObjectKey and key.namespace is not None:  # in a model, an absent namespace is None
+        return key
+    if isinstance(key, str):
+        return ObjectKey.parse(key)
+    checked.value(key, "key", _KEY)
+    if isinstance(key, Sequence):
+        return ObjectKey(key[0] or "", key[1])
     metadata = _field(key, "metadata")
-    expect(_field(metadata, "name"), "key", 'an ObjectKey, "namespace/name", or an object with a metadata.name', key)
     return ObjectKey(_field(metadata, "namespace") or "", _field(metadata, "name"))
 
 

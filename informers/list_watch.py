@@ -209,6 +209,13 @@ class ListWatch(Protocol):
         """
         return None
 
+    def is_namespaced(self) -> bool | None:
+        """Return whether the objects have a namespace, or None (the default) if that is not known. Does not block.
+
+        A lister calls it to tell a key of the wrong form from the key of an object that does not exist.
+        """
+        return None
+
     def for_one_reader(self) -> ListWatch:
         """Return a source of the same scope that can be interrupted without affecting other readers."""
         return self

@@ -13,6 +13,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
+from informers.arguments import checked
 from informers.cache.status import InformerMetricsProvider
 from workqueue.fork import after_fork
 
@@ -44,6 +45,7 @@ class PrometheusRequestMetrics:
     :param registry: where to register; None creates a new registry, available as the attribute `registry`
     """
 
+    @checked
     def __init__(self, registry: CollectorRegistry | None = None) -> None:
         from prometheus_client import CollectorRegistry, Counter, Histogram
 
@@ -87,6 +89,7 @@ class PrometheusEventMetrics:
     :param registry: where to register; None creates a new registry, available as the attribute `registry`
     """
 
+    @checked
     def __init__(self, registry: CollectorRegistry | None = None) -> None:
         from prometheus_client import CollectorRegistry, Counter
 
@@ -115,6 +118,7 @@ class PrometheusInformerMetrics:
     :param registry: where to register; None creates a new registry, available as the attribute `registry`
     """
 
+    @checked
     def __init__(self, registry: CollectorRegistry | None = None) -> None:
         from prometheus_client import CollectorRegistry
 

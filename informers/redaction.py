@@ -204,7 +204,7 @@ def redact_record(record: logging.LogRecord) -> bool:
 def brief_repr(value: object) -> str:
     """Return a short `repr` of a wrong argument.
 
-    :param value: anything. A mapping may be a Secret, so only its keys are shown.
+    :param value: anything. A mapping or a model may be a Secret, so only its keys or its class are shown.
     """
     return _BriefRepr().repr(value)
 
@@ -213,4 +213,6 @@ class _BriefRepr(reprlib.Repr):
     def repr1(self, x: object, level: int) -> str:
         if isinstance(x, Mapping):
             return f"{type(x).__name__} with keys {super().repr1(list(x), level)}" if x else "{}"
+        if hasattr(x, "metadata") and not isinstance(x, type):
+            return f"a model of the class {type(x).__name__}"
         return super().repr1(x, level) if type(x) in (list, tuple) else redact(repr(x))[:100]

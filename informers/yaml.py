@@ -19,6 +19,7 @@ from typing import Any
 import msgspec
 import yaml
 
+from informers.arguments import checked
 from informers.errors import YAMLError
 
 __all__ = ["dump", "load", "load_all"]
@@ -68,6 +69,7 @@ class Document:
         return self.lines[path]
 
 
+@checked
 def load(text: str | bytes) -> Any:
     """Return the first document of `text`, or None if it has none. See `load_all`.
 
@@ -77,6 +79,7 @@ def load(text: str | bytes) -> Any:
     return next((document.value for document in load_documents(text)), None)
 
 
+@checked
 def load_all(text: str | bytes) -> list[Any]:
     """Return the documents that are not empty, as `json.loads` would return them.
 

@@ -11,10 +11,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from informers.arguments import checked
 from workqueue.clock import validate_seconds
 from workqueue.rate_limiters import exponential_delay
 
 
+@checked
 @dataclass(frozen=True, slots=True)
 class BackoffConfig:
     """Settings of a `Backoff`, in seconds.

@@ -16,10 +16,13 @@ from typing import Protocol
 
 import msgspec
 
+from informers.arguments import checked
 from informers.errors import FIFOClosed, Timeout
 from informers.key import ObjectKey
+from informers.objects.models import ObjectLike, as_object
 from informers.objects.object import Object
 from informers.objects.resource_version import is_older
+from workqueue.arguments import not_coroutine
 from workqueue.clock import Clock, MonotonicClock
 
 
@@ -70,7 +73,7 @@ class KnownObjects(Protocol):
 
     def get(self, key: ObjectKey) -> Object | None: ...
     def keys(self) -> Iterable[ObjectKey]: ...
-    def __contains__(self, key: object) -> bool: ...
+    def __contains__(self, key: ObjectKey) -> bool: ...
 
 
 class DeltaFIFO:
@@ -90,6 +93,7 @@ class DeltaFIFO:
     :param clock: measures the timeout of `pop`
     """
 
+    @checked
     def __init__(
         self,
         known: KnownObjects | None = None,
@@ -120,26 +124,26 @@ class DeltaFIFO:
 
     # ---- writing
 
-    def add(self, obj: Object) -> None:
+    def add(self, obj: ObjectLike) -> None:
         """Queue an added object.
 
         :param obj: its first state
         """
-        self.extend([Delta(DeltaType.ADDED, obj)])
+        self.extend([Delta(DeltaType.ADDED, as_object(obj))])
 
-    def update(self, obj: Object) -> None:
+    def update(self, obj: ObjectLike) -> None:
         """Queue a changed object.
 
         :param obj: its new state
         """
-        self.extend([Delta(DeltaType.UPDATED, obj)])
+        self.extend([Delta(DeltaType.UPDATED, as_object(obj))])
 
-    def delete(self, obj: Object | Tombstone) -> None:
+    def delete(self, obj: ObjectLike | Tombstone) -> None:
         """Queue a deleted object. Ignored if its key is neither queued nor known.
 
         :param obj: its final state, or a `Tombstone` if that is unknown
         """
-        self.extend([Delta(DeltaType.DELETED, obj)])
+        self.extend([Delta(DeltaType.DELETED, obj if isinstance(obj, Tombstone) else as_object(obj))])
 
     def extend(self, changes: Iterable[Delta]) -> None:
         """Queue several changes in one atomic step, in order.
@@ -160,7 +164,7 @@ class DeltaFIFO:
 
     def replace(
         self,
-        objs: Iterable[Object],
+        objs: Iterable[ObjectLike],
         resource_version: str = "",
         *,
         namespace: str | None = None,
@@ -174,9 +178,10 @@ class DeltaFIFO:
         :param keep: keys of objects that exist but could not be decoded; they are neither deleted nor changed
         """
         kept = set(keep)
+        objects: Iterable[Object] = map(as_object, objs)
         if self._transform is not None:
-            objs = self._transform_list(objs, kept)
-        listed: _Entries = {obj.key: Delta(_REPLACED, obj) for obj in objs}
+            objects = self._transform_list(objects, kept)
+        listed: _Entries = {obj.key: Delta(_REPLACED, obj) for obj in objects}
         with self._condition:
             tombstones = self._missing(listed, kept, namespace)
             self._append_all([Delta(_DELETED, tombstone) for tombstone in tombstones])
@@ -218,7 +223,7 @@ class DeltaFIFO:
 
     # ---- reading
 
-    def pop(self, process: Callable[[Deltas, bool], None], timeout: float | None = None) -> Deltas:
+    def pop(self, process: Callable[[Deltas, bool], object], timeout: float | None = None) -> Deltas:
         """Wait for the oldest entry, process it while holding the queue's lock, and return it.
 
         :param process: called as ``process(deltas, is_initial)``; `is_initial` is True for entries of the first list.
@@ -232,13 +237,13 @@ class DeltaFIFO:
 
         def process_first(batch: Sequence[Deltas], is_initial: bool) -> None:
             result.append(batch[0])
-            process(batch[0], is_initial)
+            not_coroutine(process(batch[0], is_initial), "process")
 
         self.pop_batch(process_first, 1, timeout)
         return result[0]
 
     def pop_batch(
-        self, process: Callable[[Sequence[Deltas], bool], None], limit: int = 1000, timeout: float | None = None
+        self, process: Callable[[Sequence[Deltas], bool], object], limit: int = 1000, timeout: float | None = None
     ) -> int:
         """Like `pop`, for up to `limit` entries in one call of `process`. Waits for the first entry only.
 
@@ -255,7 +260,7 @@ class DeltaFIFO:
             batch = self._take(min(limit, self._initial) if self._initial else limit)
             self._processing = True
             try:
-                process(batch, is_initial)
+                not_coroutine(process(batch, is_initial), "process")
             finally:
                 self._processing = False
                 self._initial = max(0, self._initial - len(batch))

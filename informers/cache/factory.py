@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from enum import Enum
 from functools import partial
 from types import TracebackType
 from typing import Final, NamedTuple, Protocol, Self
 
+from informers.arguments import checked
 from informers.cache.delta_fifo import Transform
 from informers.cache.indexer import IndexFunction
 from informers.cache.lister import Lister
@@ -18,9 +19,10 @@ from informers.cache.status import InformerMetricsProvider
 from informers.cache.wait_for_sync import wait_for_sync
 from informers.errors import InformerStopped
 from informers.list_watch import ListWatch
+from informers.names import Namespaces, as_namespaces
 from informers.objects.models import Kind, ModelT, as_kind
 from informers.objects.selectors import Fields, FieldSelector, Labels, LabelSelector
-from workqueue.clock import Clock, Deadline
+from workqueue.clock import Clock, Deadline, validate_delay
 from workqueue.fork import after_fork
 
 
@@ -29,8 +31,6 @@ class _Default(Enum):
 
 
 _FACTORY: Final = _Default.FACTORY
-
-Namespaces = str | Sequence[str] | None
 
 
 class ListWatches(Protocol):
@@ -88,6 +88,7 @@ class SharedInformerFactory:
     :param clock: measures resyncs and waits; for tests
     """
 
+    @checked
     def __init__(
         self,
         client: Resources,
@@ -101,10 +102,10 @@ class SharedInformerFactory:
         clock: Clock | None = None,
     ) -> None:
         self._client = client
-        self._namespace = _namespaces(namespace)
-        self._label_selector = label_selector
-        self._field_selector = field_selector
-        self._resync = resync
+        self._namespace = as_namespaces(namespace)
+        self._label_selector = LabelSelector.of(label_selector, "label_selector")
+        self._field_selector = FieldSelector.of(field_selector)
+        self._resync = validate_delay(resync, "resync")
         self._metrics = metrics
         self._reflector_config = reflector_config
         self._clock = clock
@@ -117,6 +118,7 @@ class SharedInformerFactory:
     def _after_fork(self) -> None:
         self._lock = threading.Lock()
 
+    @checked
     def informer(
         self,
         api_version: Kind | str,
@@ -155,7 +157,7 @@ class SharedInformerFactory:
         key = _Key(
             api_version,
             kind,
-            _namespaces(self._namespace if isinstance(namespace, _Default) else namespace),
+            as_namespaces(self._namespace if isinstance(namespace, _Default) else namespace),
             str(LabelSelector.of(labels, "label_selector")),  # so that equivalent selectors share an informer
             str(FieldSelector.of(fields)),
             metadata_only,
@@ -177,6 +179,7 @@ class SharedInformerFactory:
                 informer.start()
         return informer
 
+    @checked
     def lister(self, model: type[ModelT]) -> Lister[ModelT]:
         """Return a lister of models, on the informer for their kind in the factory's scope; see `Lister.typed`.
 
@@ -218,6 +221,7 @@ class SharedInformerFactory:
         """
         wait_for_sync(*self.informers(), timeout=timeout)
 
+    @checked
     def stop(self, timeout: float | None = None) -> bool:
         """Stop all informers and wait for their threads. Return False if some are still running.
 
@@ -283,17 +287,6 @@ class SharedInformerFactory:
         for name, fn in (indexers or {}).items():
             if name not in present:
                 informer.add_index(name, fn)
-
-
-def _namespaces(namespace: Namespaces) -> tuple[str, ...] | None:
-    if namespace is None or namespace == "":
-        return None
-    names = (namespace,) if isinstance(namespace, str) else tuple(sorted(dict.fromkeys(namespace)))
-    if not names:
-        raise ValueError("namespace: expected at least one namespace, or None for all")
-    if "" in names:
-        raise ValueError('namespace: "" (all namespaces) cannot be combined with others')
-    return names
 
 
 def _name(key: _Key) -> str:

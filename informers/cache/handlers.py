@@ -12,11 +12,13 @@ import threading
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from informers.arguments import checked
 from informers.cache.event import Event, EventType, Reason
 from informers.cache.pending_events import Batch, Pending
 from informers.errors import SyncError, SyncTimeout, describe_exception
 from informers.objects.object import Object
 from informers.redaction import redact_record
+from workqueue.arguments import not_coroutine
 from workqueue.clock import Clock, Deadline
 
 _log = logging.getLogger(__name__)
@@ -85,17 +87,17 @@ class EventHandler:
         try:
             if event.type is EventType.UPDATE:
                 if self.on_update is not None:
-                    self.on_update(event.old, event.new)  # type: ignore[arg-type]  # an update has both
+                    not_coroutine(self.on_update(event.old, event.new), "on_update")  # type: ignore[arg-type]
             elif event.type is EventType.ADD:
                 if self.on_add is not None:
-                    self.on_add(event.new, event.reason is Reason.INITIAL)  # type: ignore[arg-type]
+                    not_coroutine(self.on_add(event.new, event.reason is Reason.INITIAL), "on_add")  # type: ignore[arg-type]
             elif self.on_delete is not None:
-                self.on_delete(event.old, event.final_state_unknown)  # type: ignore[arg-type]
+                not_coroutine(self.on_delete(event.old, event.final_state_unknown), "on_delete")  # type: ignore[arg-type]
         except BaseException as error:  # noqa: BLE001 - as above; includes SystemExit, which would end this thread
             failed(event, error)
         if self.on_event is not None:
             try:
-                self.on_event(event)
+                not_coroutine(self.on_event(event), "on_event")
             except BaseException as error:  # noqa: BLE001
                 failed(event, error)
 
@@ -150,6 +152,7 @@ class Registration:
         """
         self._delivery.wait_for_sync(timeout)
 
+    @checked
     def remove(self, wait: bool = False) -> None:
         """Remove this handler. Its pending events are dropped; a running call is not interrupted. Idempotent.
 
@@ -337,7 +340,7 @@ class Delivery:
                 self._in_flight -= 1
             if reports_gap and self._handler.on_gap is not None:
                 try:
-                    self._handler.on_gap()
+                    not_coroutine(self._handler.on_gap(), "on_gap")
                 except BaseException as error:  # noqa: BLE001 - user code; the next event must still be delivered
                     self._count_failure(None, error)
 

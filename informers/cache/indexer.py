@@ -14,10 +14,11 @@ from typing import Protocol, cast
 
 import msgspec
 
-from informers.arguments import as_list
+from informers.arguments import checked
 from informers.errors import InformerInherited, MalformedObjectError, UnknownIndex
-from informers.key import ObjectKey, as_key
+from informers.key import KeyLike, ObjectKey, as_key
 from informers.objects.field import Field
+from informers.objects.models import ObjectLike, as_object
 from informers.objects.object import Object, share_key
 from informers.redaction import brief_repr
 
@@ -127,6 +128,7 @@ class Indexer:
         propagated; the object is stored, but missing from that index
     """
 
+    @checked
     def __init__(
         self,
         indexers: Mapping[str, IndexFunction] | None = None,
@@ -147,22 +149,23 @@ class Indexer:
 
     # ---- writing
 
-    def add(self, obj: Object) -> None:
+    def add(self, obj: ObjectLike) -> None:
         """Store an object, replacing the one with the same key.
 
         :param obj: its version becomes `resource_version`
         """
-        self.apply([(_check_object(obj).key, obj)])
+        obj = as_object(obj)
+        self.apply([(obj.key, obj)])
         self._version = obj.resource_version
 
     update = add
 
-    def delete(self, obj: Keyed) -> None:
+    def delete(self, obj: Keyed | KeyLike) -> None:
         """Remove an object, if it is stored.
 
-        :param obj: an object or a tombstone with its key
+        :param obj: the object, a tombstone or the key
         """
-        self.apply([(obj.key, None)])
+        self.apply([(as_key(getattr(obj, "key", obj)), None)])
         if isinstance(obj, Object):
             self._version = obj.resource_version
 
@@ -187,14 +190,16 @@ class Indexer:
             for index, column in zip(indices, columns, strict=True):
                 index.apply(changes, column, olds)
 
-    def replace(self, objs: Iterable[Object], resource_version: str = "", *, keep: Iterable[ObjectKey] = ()) -> None:
+    def replace(
+        self, objs: Iterable[ObjectLike], resource_version: str = "", *, keep: Iterable[ObjectKey] = ()
+    ) -> None:
         """Replace the whole content in one atomic step.
 
         :param objs: the complete list; if a key occurs twice, the last object wins
         :param resource_version: the version of the list
         :param keep: keys of objects that exist but could not be decoded; they are neither deleted nor changed
         """
-        items = {_check_object(obj).key: obj for obj in objs}
+        items = {obj.key: obj for obj in map(as_object, objs)}
         with self._lock:
             for key in keep:
                 if key not in items and key in self._items:
@@ -212,7 +217,7 @@ class Indexer:
 
     # ---- reading
 
-    def get(self, key: ObjectKey | str) -> Object | None:
+    def get(self, key: KeyLike) -> Object | None:
         """Return the object with this key, or None.
 
         :param key: an `ObjectKey`, ``"namespace/name"`` or ``"name"``
@@ -237,12 +242,12 @@ class Indexer:
     def __len__(self) -> int:
         return len(self._items)
 
-    def __contains__(self, key: object) -> bool:
-        self._check_owned()
-        return key in self._items
+    def __contains__(self, key: KeyLike) -> bool:
+        return self.get(key) is not None
 
     # ---- indexes
 
+    @checked
     def add_index(self, name: str, fn: IndexFunction) -> None:
         """Add an index, including the objects already stored.
 
@@ -326,12 +331,6 @@ class Indexer:
         return cast(Columns, column)
 
 
-def _check_object(obj: Object) -> Object:
-    if not isinstance(obj, Object):
-        raise TypeError(f"expected an informers.Object, got {type(obj).__name__}")
-    return obj
-
-
 class FieldIndex:
     """An index function for one field. Created by `field_index`."""
 
@@ -351,6 +350,7 @@ class FieldIndex:
         return f"field_index({'.'.join(self.path)!r})"
 
 
+@checked
 def field_index(path: str | Sequence[str]) -> IndexFunction:
     """Return an index function for the string in a field: ``field_index("spec.nodeName")``.
 
@@ -366,7 +366,7 @@ def field_index(path: str | Sequence[str]) -> IndexFunction:
         ``("metadata", "labels", "app.kubernetes.io/name")``
     :raises ValueError: the path or one of its names is empty
     """
-    names = tuple(path.split(".")) if isinstance(path, str) else tuple(as_list(path, "path"))
+    names = tuple(path.split(".")) if isinstance(path, str) else tuple(path)
     if not names or not all(names):
         raise ValueError(f"invalid field path: {path!r}")
     return FieldIndex(names)

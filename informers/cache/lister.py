@@ -7,9 +7,11 @@ import copy
 from collections.abc import Callable
 from typing import Any, Generic, TypeVar
 
-from informers.arguments import check_namespace
+from informers.arguments import checked, expect
 from informers.cache.indexer import NAMESPACE_INDEX, Indexer, Keys, Objects, Strings
-from informers.key import ObjectKey, as_key
+from informers.errors import ScopeError
+from informers.key import KeyLike, ObjectKey, as_key
+from informers.names import as_namespace, check_scope
 from informers.objects.models import ModelT, from_object
 from informers.objects.object import Object
 from informers.objects.selectors import Labels, LabelSelector
@@ -32,14 +34,23 @@ class Lister(Generic[ModelT]):
 
     :param indexer: the cache; listing by namespace needs its `NAMESPACE_INDEX`
     :param before_read: called with the namespace that is about to be read, or None for all; may block or raise
+    :param is_namespaced: returns whether the objects have a namespace, or None if that is not known yet
     """
 
-    def __init__(self, indexer: Indexer, before_read: Callable[[str | None], None] = lambda namespace: None) -> None:
+    @checked
+    def __init__(
+        self,
+        indexer: Indexer,
+        before_read: Callable[[str | None], None] = lambda namespace: None,
+        is_namespaced: Callable[[], bool | None] = lambda: None,
+    ) -> None:
         self._before_read = before_read
+        self._is_namespaced = is_namespaced
         self._indexer = indexer
         self._model: type[Any] = Object
         self._observers: tuple[Callable[[Objects], None], ...] = ()
 
+    @checked
     def typed(self, model: type[T]) -> Lister[T]:
         """Return a lister of the same cache that returns models. Each read decodes new ones, which may be changed.
 
@@ -60,14 +71,13 @@ class Lister(Generic[ModelT]):
         lister._observers += (observer,)
         return lister
 
-    def get(self, key: ObjectKey | str) -> ModelT | None:
+    def get(self, key: KeyLike) -> ModelT | None:
         """Return the object, or None if it is not in the cache. It may still exist on the server.
 
         :param key: an `ObjectKey`, ``"namespace/name"``, or ``"name"`` for a cluster-scoped object
+        :raises ScopeError: the key lacks the namespace that the kind needs, or has one for a cluster-scoped kind
         """
-        key = as_key(key)
-        self._before_read(key[0])
-        obj = self._indexer.get(key)
+        obj = self._find(as_key(key))
         for observer in self._observers:
             observer([] if obj is None else [obj])
         return None if obj is None else from_object(obj, self._model)
@@ -79,8 +89,7 @@ class Lister(Generic[ModelT]):
         :param namespace: only those of this namespace; None for all
         :raises SelectorError: the selector is invalid
         """
-        check_namespace(namespace)
-        self._before_read(namespace)
+        namespace = self._begin_read(namespace)
         objects = self._indexer.list() if namespace is None else self._indexer.by_index(NAMESPACE_INDEX, namespace)
         wanted = LabelSelector.of(selector)
         return self._decode(objects if wanted.empty else [obj for obj in objects if wanted.matches(obj.labels)])
@@ -98,7 +107,8 @@ class Lister(Generic[ModelT]):
         :param namespace: only those of this namespace; None for all
         :raises UnknownIndex: there is no such index
         """
-        self._before_read(namespace)
+        expect(isinstance(value, str), "value", "a string, as the index function returns it", value)
+        namespace = self._begin_read(namespace)
         objects = self._indexer.by_index(name, value)
         return self._decode(objects if namespace is None else [obj for obj in objects if obj.namespace == namespace])
 
@@ -119,9 +129,24 @@ class Lister(Generic[ModelT]):
         self._before_read(None)
         return len(self._indexer)
 
-    def __contains__(self, key: ObjectKey | str) -> bool:
-        self._before_read(as_key(key)[0])
-        return self._indexer.get(key) is not None
+    def __contains__(self, key: KeyLike) -> bool:
+        return self._find(as_key(key)) is not None
+
+    def _find(self, key: ObjectKey) -> Object | None:
+        self._before_read(key.namespace)
+        obj = self._indexer.get(key)
+        # A key of the wrong form finds nothing, and a controller would conclude that the object has been deleted.
+        if obj is None and (namespaced := self._is_namespaced()) is not None:
+            check_scope(key, "the object", namespaced=namespaced)
+        return obj
+
+    def _begin_read(self, namespace: str | None) -> str | None:
+        """Check the namespace of a read, and return it; None stands for all."""
+        namespace = as_namespace(namespace)
+        self._before_read(namespace)
+        if namespace is not None and self._is_namespaced() is False:
+            raise ScopeError(f"the kind is cluster-scoped: use namespace=None, not {namespace!r}")
+        return namespace
 
     def _decode(self, objects: Objects) -> builtins.list[Any]:
         for observer in self._observers:

@@ -14,6 +14,7 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
 
+from informers.arguments import checked
 from informers.cache.delta_fifo import Delta, DeltaType
 from informers.cache.failure import Failure
 from informers.cache.reflector_core import (
@@ -60,6 +61,7 @@ class Reflector:
     :raises ValueError: `resync` is negative
     """
 
+    @checked
     def __init__(
         self,
         source: ListWatch,
@@ -121,6 +123,7 @@ class Reflector:
             for thread in self._threads:
                 thread.start()
 
+    @checked
     def run(self, stop: threading.Event) -> None:
         """Run until `stop` is set or `stop()` is called. Blocks the calling thread.
 

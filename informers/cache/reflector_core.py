@@ -14,6 +14,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import Enum
 
+from informers.arguments import checked
 from informers.cache.backoff import Backoff, BackoffConfig
 from informers.cache.failure import Failure, FailureKind, classify
 from informers.errors import describe_exception
@@ -21,6 +22,7 @@ from informers.list_watch import Outage
 from informers.objects.resource_version import is_older
 
 
+@checked
 @dataclass(frozen=True, slots=True)
 class ReflectorConfig:
     """Settings for listing and watching.

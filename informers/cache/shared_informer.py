@@ -16,7 +16,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextvars import ContextVar
 from functools import partial
 
-from informers.arguments import expect
+from informers.arguments import checked
 from informers.cache.delta_fifo import DeltaFIFO, Deltas, Transform
 from informers.cache.event import Event, EventType, Reason
 from informers.cache.failure import FailureKind
@@ -50,9 +50,11 @@ from informers.errors import (
     Timeout,
     describe_exception,
 )
-from informers.key import ObjectKey, as_key
+from informers.key import KeyLike, ObjectKey, as_key
 from informers.list_watch import ListWatch
+from informers.names import check_scope
 from informers.objects.compression import Compression
+from informers.objects.models import ObjectLike, as_object
 from informers.objects.object import Object
 from informers.objects.resource_version import has_reached
 from informers.redaction import redact_record
@@ -102,6 +104,7 @@ class SharedInformer:
     :raises ValueError: there is no source, or `resync` is negative
     """
 
+    @checked
     def __init__(
         self,
         source: ListWatch | Mapping[str, ListWatch],
@@ -156,7 +159,7 @@ class SharedInformer:
         self._behind: frozenset[str | None] = frozenset()  # the sources that are catching up
         self._behind_since = -math.inf
         self._last_gap: object = ({}, 0)  # the lists and overflows that the handlers have been told of
-        self.lister = Lister(self._indexer, self._before_read)
+        self.lister = Lister(self._indexer, self._before_read, self._is_namespaced)
         # Held while a batch is applied and passed on, and while a handler is added. Acquired after the queue's lock.
         # Re-entrant, because index functions run while it is held and may call `status`.
         self._lock = threading.RLock()
@@ -179,6 +182,7 @@ class SharedInformer:
         after_fork(self, SharedInformer._after_fork)
 
     def _set_sources(self, sources: Mapping[str | None, ListWatch]) -> None:
+        self._sources = [*sources.values()]
         self._sinks = {namespace: QueueSink(self._fifo, namespace) for namespace in sources}
         self._reflectors = {
             namespace: self._new_reflector(
@@ -186,6 +190,9 @@ class SharedInformer:
             )
             for namespace, source in sources.items()
         }
+
+    def _is_namespaced(self) -> bool | None:
+        return next((known for source in self._sources if (known := source.is_namespaced()) is not None), None)
 
     @property
     def namespaces(self) -> tuple[str, ...]:
@@ -208,6 +215,7 @@ class SharedInformer:
         self._fifo = DeltaFIFO(self._indexer)
         self._changed = ChangeSignal(self._clock)
 
+    @checked
     def add_index(self, name: str, fn: IndexFunction) -> None:
         """Add an index to the cache, also while the informer runs (client-go's ``AddIndexers``).
 
@@ -219,6 +227,7 @@ class SharedInformer:
 
     # ---- handlers
 
+    @checked
     def add_event_handler(
         self,
         *,
@@ -305,6 +314,7 @@ class SharedInformer:
             for reflector in self._reflectors.values():
                 reflector.start()
 
+    @checked
     def run(self, stop: threading.Event) -> None:
         """Start, block until `stop` is set or `stop()` is called, and stop.
 
@@ -326,6 +336,7 @@ class SharedInformer:
         for delivery in self._all_deliveries():
             delivery.step()
 
+    @checked
     def stop(self, timeout: float | None = None) -> bool:
         """Stop all threads and wait for them. Return False if one is still running after `timeout` seconds. Idempotent.
 
@@ -396,6 +407,7 @@ class SharedInformer:
         waits = bool(behind) if namespace is None else (namespace in behind or None in behind)
         return not waits and self.has_synced(namespace)
 
+    @checked
     def wait_for_sync(self, timeout: float | None = None, *, fail_fast: bool = False) -> None:
         """Wait until the informer has synced; after `catch_up`, until it `is_current`.
 
@@ -430,21 +442,24 @@ class SharedInformer:
                     raise SyncTimeout(f"{self.name} did not sync within {timeout:g} s: {reason}", reason) from None
                 _log.warning("%s: still waiting for the first sync: %s", self.name, reason)
 
-    def wait_for(self, obj: Object, timeout: float | None = None) -> None:
+    @checked
+    def wait_for(self, obj: ObjectLike, timeout: float | None = None) -> None:
         """Wait until the cache reflects a write that returned `obj` (read your writes).
 
         That is when the cache has the object with this uid at this version or a newer one, or has received
         everything up to a newer version (the object may have been deleted since, or may not match the
         informer's selectors). Versions that are not numbers are only compared for equality.
 
-        :param obj: the server's response to the write
+        :param obj: the server's response to the write, as an `Object`, a model or a dict
         :param timeout: seconds to wait in total; None for no limit
         :raises Timeout: the time ran out
         :raises InformerStopped: the informer was stopped
-        :raises ValueError: the object is outside the informer's namespaces
+        :raises ValueError: the object is outside the informer's namespaces, or has no resourceVersion
         """
-        expect(isinstance(obj, Object), "obj", "an informers.Object, as a write returns it", obj)
+        obj = as_object(obj)
         key, uid, version = obj.key, obj.uid, obj.resource_version
+        if not version:
+            raise ValueError(f"obj: expected what a write has returned, but {key} has no metadata.resourceVersion")
         sink = self._sink_of(key)
 
         def seen() -> bool:
@@ -458,7 +473,8 @@ class SharedInformer:
         if not seen():
             self._wait(seen, timeout, f"{key} at version {version}")
 
-    def wait_for_deletion(self, key: ObjectKey | str, uid: str, timeout: float | None = None) -> None:
+    @checked
+    def wait_for_deletion(self, key: KeyLike, uid: str, timeout: float | None = None) -> None:
         """Wait until the object with this uid is not in the cache. Another object with the same key does not count.
 
         An object that is not in the cache yet counts as deleted.
@@ -470,6 +486,8 @@ class SharedInformer:
         :raises InformerStopped: the informer was stopped
         """
         key = as_key(key)
+        if (namespaced := self._is_namespaced()) is not None:
+            check_scope(key, "the object", namespaced=namespaced)
 
         def gone() -> bool:
             cached = self._indexer.get(key)

@@ -7,7 +7,7 @@ import threading
 from collections.abc import Callable, Iterable, Sequence
 from typing import Protocol
 
-from informers.arguments import expect
+from informers.arguments import checked
 from informers.errors import SyncError, SyncTimeout, Timeout
 from workqueue.clock import Clock, Deadline
 
@@ -26,6 +26,7 @@ class Syncing(Protocol):
     def wait_for_sync(self, timeout: float | None = None) -> None: ...
 
 
+@checked
 def wait_for_sync(*informers: Syncing, timeout: float | None = None) -> None:
     """Wait until all informers have synced, like client-go's ``WaitForCacheSync``.
 
@@ -35,7 +36,6 @@ def wait_for_sync(*informers: Syncing, timeout: float | None = None) -> None:
     :param timeout: seconds to wait in total; None for no limit
     :raises SyncError: names each informer that has not synced, and why; a `SyncTimeout` if they only ran out of time
     """
-    expect(all(hasattr(each, "wait_for_sync") for each in informers), "informers", "one per argument", informers)
     deadline = Deadline(timeout)
     missing: Sequence[Syncing] = informers
     while True:

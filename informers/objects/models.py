@@ -11,16 +11,20 @@ import dataclasses
 from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, TypeAlias, cast
+from typing import TYPE_CHECKING, Annotated, Any, TypeAlias, cast
 
 import msgspec
 
+from informers.arguments import checked
+from informers.errors import MalformedObjectError
+from informers.key import Model
 from informers.kinds import GroupVersionKind
 from informers.objects.client_models import official_kind
 from informers.objects.object import Object
 from informers.objects.timestamps import format_micro_time, parse_micro_time
 from informers.objects.views import plain
 from informers.redaction import brief_repr
+from workqueue.arguments import Rule
 
 if TYPE_CHECKING:  # type variables have defaults only since Python 3.13
     from typing_extensions import TypeVar
@@ -32,8 +36,20 @@ else:
     ModelT = TypeVar("ModelT")
 
 
-Kind: TypeAlias = type[Any] | tuple[str, str]
+KIND = Rule(
+    "the model class of a kind (a class of your own needs a class attribute api_version), or a pair (api_version, "
+    'kind) such as ("apps/v1", "Deployment")',
+    lambda value: _parse_kind(value) is not None,
+)
+Kind: TypeAlias = Annotated[type[Any] | tuple[str, str], KIND]
 """A model class, or a pair (api_version, kind)."""
+
+OBJECT = Rule(
+    "an informers.Object, a model or a dict",
+    lambda value: isinstance(value, Mapping) or (hasattr(value, "metadata") and not isinstance(value, type)),
+)
+ObjectLike: TypeAlias = Annotated[Mapping[str, Any] | Model, OBJECT]
+"""A Kubernetes object in any form: an `Object`, an instance of a model class, or a dict."""
 
 # The server requires six digits after the second in these fields, but encoders omit them if they are all 0.
 _MICRO_TIMES = {
@@ -56,24 +72,22 @@ def kind_of(kind: Kind) -> GroupVersionKind:
         unless it has a class attribute ``kind``
     :raises TypeError: it is neither
     """
-    match _declared_kind(cast(Any, kind)) if isinstance(kind, type) else kind:
-        case str(api_version), str(name):
+    if (parsed := _parse_kind(kind)) is None:
+        raise TypeError(f"kind: expected {KIND.expected}, got {brief_repr(kind)}")
+    return parsed
+
+
+def _parse_kind(kind: Any) -> GroupVersionKind | None:
+    match _declared_kind(kind) if isinstance(kind, type) else kind:
+        case str(api_version), str(name) if api_version.islower() and name:  # which rejects ("Pod", "v1")
             return GroupVersionKind(api_version, name)
-    raise TypeError(
-        'expected an API version and a kind, such as ("apps/v1", "Deployment"), or a model of a whole object '
-        f"(a class of your own needs a class attribute api_version), not {brief_repr(kind)}"
-    )
+    return None
 
 
 def as_kind(api_version: Kind | str, kind: str | None = None) -> GroupVersionKind:
     """Like `kind_of`, but also accepts two strings."""
     given: Any = api_version if kind is None else (api_version, kind)
     return kind_of(given)
-
-
-def is_model(obj: object) -> bool:
-    """Return True if the class of `obj` stands for a kind."""
-    return _declared_kind(cast(Any, type(obj))) is not None
 
 
 @lru_cache(maxsize=1024)
@@ -101,6 +115,28 @@ def from_object(obj: Mapping[str, Any], cls: type[ModelT]) -> ModelT:
     return cast(ModelT, obj) if cls is Object else obj.decode(cls)
 
 
+def as_mapping(obj: object) -> Mapping[str, Any]:
+    """Return the fields of an object under their names in JSON. A mapping is not copied. Raises TypeError."""
+    if isinstance(obj, Mapping):
+        return obj
+    checked.value(obj, "obj", OBJECT)
+    return to_json(obj)
+
+
+def as_object(obj: ObjectLike, argument: str = "obj") -> Object:
+    """Return an object in any form as an `Object`. Every helper that takes an object uses this or `as_mapping`.
+
+    Raises TypeError for any other value, and MalformedObjectError for an object without metadata.
+    """
+    if isinstance(obj, Object):
+        return obj
+    checked.value(obj, argument, OBJECT)
+    try:
+        return Object.from_dict(to_json(obj))
+    except MalformedObjectError as error:
+        raise MalformedObjectError(f"{argument}: {error}") from None
+
+
 def to_json(model: object) -> dict[str, Any]:
     """Return a model as a new dict of plain data, with apiVersion and kind if its class stands for a kind.
 
@@ -111,7 +147,7 @@ def to_json(model: object) -> dict[str, Any]:
     """
     data = _to_builtins(model)
     if not isinstance(data, dict):
-        raise TypeError(f"expected a model or a mapping, got {type(model).__name__}")
+        raise TypeError(f"model: expected a model or a mapping, got {type(model).__name__}")
     if (declared := _declared_kind(cast(Any, type(model)))) is None:
         return data
     api_version, kind = declared

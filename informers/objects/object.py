@@ -21,6 +21,7 @@ from typing import Any, TypeVar, get_origin
 import msgspec
 from msgspec.structs import force_setattr
 
+from informers.arguments import expect
 from informers.errors import MalformedObjectError
 from informers.key import ObjectKey
 from informers.objects.client_models import model_builder
@@ -106,6 +107,7 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         """
         if isinstance(d, Object):
             return d
+        expect(isinstance(d, Mapping), "d", "a dict, such as to_json(model)", d)
         try:
             raw = _encode(d if type(d) is dict else dict(d))
         except (TypeError, ValueError, OverflowError, RecursionError) as error:
@@ -137,7 +139,9 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
             return build(decode_fields(b), source, managed_fields=managed_fields)
         except MalformedObjectError:
             raise
-        except (*BROKEN, KeyError) as error:
+        except KeyError as error:
+            raise MalformedObjectError("not a Kubernetes object: it has no metadata") from error
+        except BROKEN as error:
             raise MalformedObjectError(f"not a Kubernetes object: {error}") from error
 
     # --- the mapping

@@ -15,9 +15,10 @@ from typing import Any, Literal, TypeAlias
 
 import msgspec
 
-from informers.arguments import expect
+from informers.arguments import checked, expect
 from informers.errors import SelectorError
-from informers.objects.models import to_json
+from informers.objects.models import ObjectLike, as_mapping, to_json
+from informers.objects.object import Object
 from informers.redaction import brief_repr
 
 LabelOperator = Literal["in", "notin", "exists", "!", ">", "<"]
@@ -108,19 +109,31 @@ def _requirement(key: str, operator: LabelOperator, values: Iterable[str] = ()) 
     return LabelRequirement(key, operator, kept)
 
 
+class _Expression(msgspec.Struct, forbid_unknown_fields=True):
+    """An item of matchExpressions."""
+
+    key: str
+    operator: str
+    values: list[str] | None = None
+
+
 class _Structured(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
-    """The shape of a selector in a spec. A misspelled key would otherwise select everything."""
+    """A selector in a spec. If unknown fields were ignored, a misspelled selector would select everything."""
 
     match_labels: dict[str, str] | None = None
-    match_expressions: list[dict[str, str | list[str] | None]] | None = None
+    match_expressions: list[_Expression] | None = None
 
 
+@checked
 @dataclass(frozen=True, slots=True)
 class LabelSelector:
     """A set of conditions on labels, all of which must hold. Without conditions it matches everything.
 
     ``str(selector)`` is the text that API servers accept. Equal selectors have the same text, with the conditions
     sorted by key.
+
+    :param requirements: the parsed conditions; to create a selector from text or a dict, call `LabelSelector.of`
+    :param impossible: the selector matches nothing
     """
 
     requirements: tuple[LabelRequirement, ...] = ()
@@ -138,19 +151,23 @@ class LabelSelector:
         """
         if isinstance(selector, LabelSelector):
             return selector
-        if selector is None or isinstance(selector, str):
-            return cls.parse(selector or "")
+        if selector is None:
+            return _EVERYTHING
+        if isinstance(selector, str):
+            return cls.parse(selector)
         try:
             data = to_json(selector)
-            if "matchLabels" not in data and all(isinstance(value, str) for value in data.values()):
-                data = {"matchLabels": data}
-            msgspec.convert(data, _Structured)
-        except (TypeError, msgspec.ValidationError) as error:
+        except TypeError:
             expected = 'a selector such as "app=web", {"app": "web"} or {"matchLabels": {"app": "web"}}'
-            raise TypeError(f"{argument}: expected {expected}, got {brief_repr(selector)} ({error})") from None
-        return cls.from_dict(data)
+            raise TypeError(f"{argument}: expected {expected}, got {brief_repr(selector)}") from None
+        are_labels = not any(key in data for key in ("matchLabels", "matchExpressions"))
+        try:
+            return cls.from_dict({"matchLabels": data} if are_labels else data)
+        except SelectorError as error:
+            raise SelectorError(f"{argument}: {error}") from None
 
     @classmethod
+    @checked
     def parse(cls, text: str) -> LabelSelector:
         """Parse the text form, like apimachinery's ``labels.Parse``.
 
@@ -167,13 +184,20 @@ class LabelSelector:
         """Parse the structured form, like apimachinery's ``LabelSelectorAsSelector``.
 
         :param selector: a mapping with matchLabels and matchExpressions, both optional. An empty one matches
-            everything, and None matches nothing.
-        :raises SelectorError: a key, value or operator is invalid
+            everything, and None matches nothing. For plain labels, as in a Service, use `of`
+        :raises SelectorError: the mapping has another field, or a key, value or operator is invalid
         """
         if selector is None:
             return cls.nothing()
-        found = [_requirement(key, "in", [value]) for key, value in (selector.get("matchLabels") or {}).items()]
-        found += [_expression(expression) for expression in selector.get("matchExpressions") or ()]
+        try:
+            structured = msgspec.convert(to_json(selector), _Structured)
+        except (TypeError, msgspec.ValidationError) as error:
+            raise SelectorError(
+                'expected a selector such as {"matchLabels": {"app": "web"}}, with only matchLabels and '
+                f"matchExpressions; got {brief_repr(selector)} ({error})"
+            ) from None
+        found = [_requirement(key, "in", [value]) for key, value in (structured.match_labels or {}).items()]
+        found += map(_expression, structured.match_expressions or ())
         return cls(_normalize(found))
 
     @classmethod
@@ -194,23 +218,27 @@ class LabelSelector:
         if self.impossible:
             return False
         labels = labels or {}
+        # The fields of a whole object would pass for labels, and then match every selector such as "tier!=db".
+        expect(not isinstance(labels, Object), "labels", "the labels of an object, not the object", labels)
         return all(requirement.matches(labels) for requirement in self.requirements)
 
     def __str__(self) -> str:
         return "<nothing>" if self.impossible else ",".join(map(str, self.requirements))
 
 
+_EVERYTHING = LabelSelector()
+
+
 def _normalize(requirements: Iterable[LabelRequirement]) -> tuple[LabelRequirement, ...]:
     return tuple(sorted(set(requirements), key=lambda term: (term.key, term.operator, sorted(term.values))))
 
 
-def _expression(expression: Mapping[str, Any]) -> LabelRequirement:
-    key, name, values = expression.get("key"), expression.get("operator"), expression.get("values") or ()
-    operator = _EXPRESSION_OPERATORS.get(name) if isinstance(name, str) else None
-    if not isinstance(key, str) or operator is None:
-        raise SelectorError(f"{dict(expression)!r}: key and operator (In, NotIn, Exists or DoesNotExist) are required")
-    if operator in ("in", "notin") and (not values or isinstance(values, str)):
-        raise SelectorError(f"label {key!r}: {name} needs values, as a list; got {expression.get('values')!r}")
+def _expression(expression: _Expression) -> LabelRequirement:
+    key, name, values = expression.key, expression.operator, expression.values or ()
+    if (operator := _EXPRESSION_OPERATORS.get(name)) is None:
+        raise SelectorError(f"label {key!r}: expected the operator In, NotIn, Exists or DoesNotExist, got {name!r}")
+    if operator in ("in", "notin") and not values:
+        raise SelectorError(f"label {key!r}: {name} needs values")
     if operator in ("exists", "!") and values:
         raise SelectorError(f"label {key!r}: {name} takes no values")
     return _requirement(key, operator, values)
@@ -301,9 +329,13 @@ class FieldRequirement:
         return f"{self.field}{'=' if self.equal else '!='}{escaped}"
 
 
+@checked
 @dataclass(frozen=True, slots=True)
 class FieldSelector:
-    """A set of conditions on fields, all of which must hold. Which fields are supported depends on the resource."""
+    """A set of conditions on fields, all of which must hold. Which fields are supported depends on the resource.
+
+    :param requirements: the parsed conditions; to create a selector from text, call `FieldSelector.of`
+    """
 
     requirements: tuple[FieldRequirement, ...] = ()
 
@@ -319,6 +351,7 @@ class FieldSelector:
         return selector if isinstance(selector, FieldSelector) else cls.parse(selector or "")
 
     @classmethod
+    @checked
     def parse(cls, text: str) -> FieldSelector:
         r"""Parse ``field=value``, ``==`` or ``!=``, joined by commas. In values, ``\,``, ``\=`` and ``\\`` are escapes.
 
@@ -351,12 +384,13 @@ class FieldSelector:
                 return requirement.value
         return None
 
-    def matches(self, obj: Mapping[str, Any]) -> bool:
+    def matches(self, obj: ObjectLike) -> bool:
         """Whether the object meets all requirements.
 
-        :param obj: a whole object, as a plain mapping or an `Object`
+        :param obj: a whole object, as an `Object`, a model or a dict
         """
-        return all(requirement.matches(obj) for requirement in self.requirements)
+        fields = as_mapping(obj)
+        return all(requirement.matches(fields) for requirement in self.requirements)
 
     def __str__(self) -> str:
         return ",".join(map(str, self.requirements))

@@ -13,14 +13,14 @@ import random
 import threading
 import time
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import replace
-from typing import TYPE_CHECKING, Self, get_args
+from typing import Self, get_args
 
-from informers.arguments import expect
+from informers.arguments import checked
 from informers.errors import AlreadyExistsError, ForbiddenError, InformersError, NotFoundError
 from informers.key import ObjectKey
-from informers.objects.models import is_model, to_json
+from informers.objects.models import ObjectLike, as_mapping
 from informers.objects.timestamps import rfc3339
 from informers.record.correlator import (
     MESSAGE_LIMIT,
@@ -31,10 +31,8 @@ from informers.record.correlator import (
     involved_object,
 )
 from informers.redaction import redact
+from informers.rest.client import Client
 from workqueue.fork import after_fork
-
-if TYPE_CHECKING:
-    from informers.rest.client import Client
 
 _log = logging.getLogger(__name__)
 QUEUE_SIZE = 1000
@@ -54,11 +52,13 @@ class EventRecorder:
     :param submit: called with each event; must not block
     """
 
+    @checked
     def __init__(self, component: str, submit: Callable[[EventRecord], None]) -> None:
         self.component = component
         self._submit = submit
 
-    def event(self, obj: object, type: EventType, reason: str, message: str, *, log: bool = True) -> None:
+    @checked
+    def event(self, obj: ObjectLike, type: EventType, reason: str, message: str, *, log: bool = True) -> None:
         """Record an event about an object. Never blocks.
 
         :param obj: an `informers.Object`, a model, or a dict with apiVersion, kind and metadata. ``kubectl describe``
@@ -67,12 +67,9 @@ class EventRecorder:
         :param reason: a CamelCase word for programs
         :param message: a sentence for people; credentials are removed from it (`informers.redaction`)
         :param log: whether to log it too, unless it is rate limited; False if the caller has done that
-        :raises ValueError: `type` is another one, or `obj` has no kind or name
+        :raises ValueError: `obj` has no kind or name
         """
-        expect(isinstance(obj, Mapping) or is_model(obj), "obj", "an informers.Object, a model or a dict", obj)
-        if type not in TYPES:
-            raise ValueError(f"type must be {' or '.join(TYPES)}, not {type!r}")
-        involved = involved_object(obj if isinstance(obj, Mapping) else to_json(obj))
+        involved = involved_object(as_mapping(obj))
         self._submit(EventRecord(self.component, involved, type, reason, redact(message), log))
 
 
@@ -102,6 +99,7 @@ class EventBroadcaster:
     :raises ValueError: `size` is less than 1
     """
 
+    @checked
     def __init__(
         self,
         client: Client,
@@ -135,6 +133,7 @@ class EventBroadcaster:
     def __exit__(self, *exception: object) -> None:
         self.stop()
 
+    @checked
     def recorder(self, component: str) -> EventRecorder:
         """Return a recorder whose events this broadcaster writes. Events that are recorded before `start` are queued.
 
@@ -167,6 +166,7 @@ class EventBroadcaster:
         """Start to write events, including those that were recorded before."""
         self._thread.start()
 
+    @checked
     def stop(self, timeout: float = FLUSH_SECONDS) -> bool:
         """Write the queued events, without repeating failed writes, and stop. Return False if the time ran out.
 
@@ -177,7 +177,8 @@ class EventBroadcaster:
         self._queue.put(None)  # wakes the thread
         if self._thread.ident is not None:
             self._thread.join(timeout + 0.5)
-        return self._queue.empty() and not self._thread.is_alive()
+        # The thread may have ended without taking the None that was meant to wake it.
+        return not self._thread.is_alive() and not any(self._queue.queue)
 
     def _run(self) -> None:
         while True:

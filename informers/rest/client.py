@@ -12,8 +12,9 @@ from collections.abc import Callable, Mapping, Sequence
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self, TypedDict, Unpack, overload
 
+from informers.arguments import checked, expect
 from informers.errors import BadRequestError, CommandError, InternalError, NotFoundError
-from informers.key import ObjectKey, as_key
+from informers.key import KeyLike, as_key
 from informers.objects.compression import Compression
 from informers.objects.models import Kind, ModelT, as_kind
 from informers.objects.object import Object
@@ -69,12 +70,13 @@ class Client:
     ...     client.resource("v1", "Namespace").get("default")["status"]["phase"]
     'Active'
 
-    :param backend: executes the requests
+    :param backend: executes the requests. To connect to a server, call `from_kubeconfig` or `from_url` instead
     :param timeout: the default total time of a call, in seconds; None means no limit
     :param managed_fields: keep metadata.managedFields, which are removed from all objects by default
     :param compress: let informers compress the objects in their caches
     """
 
+    @checked
     def __init__(
         self, backend: Backend, *, timeout: float | None = 30.0, managed_fields: bool = False, compress: bool = True
     ) -> None:
@@ -85,6 +87,7 @@ class Client:
         self._compression = Compression() if compress else None
 
     @classmethod
+    @checked
     def from_kubeconfig(
         cls, path: str | os.PathLike[str] | None = None, context: str | None = None, **options: Unpack[ClientOptions]
     ) -> Self:
@@ -112,6 +115,7 @@ class Client:
         return cls._from_source(KubeconfigSource(path, context), **options)
 
     @classmethod
+    @checked
     def from_environment(cls, **options: Unpack[ClientOptions]) -> Self:
         """Create a client from the first that exists of $KUBECONFIG, the pod's service account, and ~/.kube/config.
 
@@ -125,6 +129,7 @@ class Client:
         return cls.from_kubeconfig(**options)
 
     @classmethod
+    @checked
     def in_cluster(cls, **options: Unpack[ClientOptions]) -> Self:
         """Create a client from the pod's service account, like client-go's ``rest.InClusterConfig``.
 
@@ -136,6 +141,7 @@ class Client:
         return cls._from_source(InClusterSource(), **options)
 
     @classmethod
+    @checked
     def from_url(cls, url: str, **options: Unpack[ClientOptions]) -> Self:
         """Create a client without credentials, for ``kubectl proxy`` or a local cluster.
 
@@ -145,6 +151,7 @@ class Client:
         return cls._from_source(UrlSource(url), **options)
 
     @classmethod
+    @checked
     def from_api_client(cls, api_client: ApiClient, **options: Unpack[ClientOptions]) -> Self:
         """Create a client from the configuration of an official client, which is only read.
 
@@ -158,6 +165,8 @@ class Client:
         :param options: see `from_kubeconfig`
         :raises ConfigError: its configuration cannot be used
         """
+        # `checked` cannot evaluate the annotation, because the official client is imported only for type checkers.
+        expect(hasattr(api_client, "configuration"), "api_client", "a kubernetes.client.ApiClient", api_client)
         return cls._from_source(ApiClientSource(api_client), **options)
 
     @classmethod
@@ -220,9 +229,6 @@ class Client:
         """
         model = api_version if isinstance(api_version, type) else Object
         api_version, kind = as_kind(api_version, kind)
-        for name, value in (("api_version", api_version), ("kind", kind)):
-            if not value:
-                raise TypeError(f"{name}: expected a non-empty string, got {value!r:.100}")
         return Resource(
             self._backend,
             api_version,
@@ -234,6 +240,7 @@ class Client:
             managed_fields=self._managed_fields,
         )
 
+    @checked
     def resources(self, *, timeout: float | None = None) -> list[ResourceInfo]:
         """Return all resources that the server serves, each once, in the preferred version of its group.
 
@@ -243,9 +250,10 @@ class Client:
         """
         return self._backend.resources(self._timeout if timeout is None else timeout)
 
+    @checked
     def logs(
         self,
-        pod: ObjectKey | str,
+        pod: KeyLike,
         *,
         container: str | None = None,
         tail: int | None = None,
@@ -286,9 +294,10 @@ class Client:
             return default
         return log[:limit_bytes].decode(errors="replace")
 
+    @checked
     def exec(
         self,
-        pod: ObjectKey | str,
+        pod: KeyLike,
         command: Sequence[str],
         *,
         container: str | None = None,
@@ -309,13 +318,10 @@ class Client:
         :raises CommandError: see `check`
         :raises ApiError: the pod does not exist, or the command could not be started
         :raises RequestTimeout: the command may still be running, because Kubernetes has no way to stop it
-        :raises TypeError: `command` is a single string, or `stdin` is not bytes
-        :raises ValueError: `limit_bytes` is negative
+        :raises ValueError: `command` is empty, or `limit_bytes` is negative
         """
-        if isinstance(command, str) or not command or not all(isinstance(word, str) for word in command):
-            raise TypeError('command: expected a list of strings, such as ["sh", "-c", "date"]')
-        if not isinstance(stdin, bytes):
-            raise TypeError(f"stdin: expected bytes, got {type(stdin).__name__}")
+        if not command:
+            raise ValueError('command: expected a program and its arguments, such as ["sh", "-c", "date"], got none')
         if limit_bytes < 0:
             raise ValueError(f"limit_bytes must not be negative: {limit_bytes}")
         query = query_of(container=container, stdin=bool(stdin), stdout=True, stderr=True)
@@ -327,6 +333,7 @@ class Client:
             raise CommandError(f"{command[0]} in pod {request.key} {problem}; pass check=False to read its output")
         return result
 
+    @checked
     def raw(
         self,
         method: str,
@@ -361,6 +368,7 @@ class Client:
             timeout=self._timeout if timeout is None else timeout,
         )
 
+    @checked
     def wrap(self, wrapper: Callable[[Backend], Backend]) -> Client:
         """Return a client with the same settings whose requests pass through a wrapper, which may restrict them.
 
@@ -402,7 +410,7 @@ def wrap_new_clients(wrapper: Callable[[Backend], Backend]) -> None:
     _wrappers.append(wrapper)
 
 
-def _pod_request(verb: str, pod: ObjectKey | str, subresource: str, query: Mapping[str, str]) -> Request:
+def _pod_request(verb: str, pod: KeyLike, subresource: str, query: Mapping[str, str]) -> Request:
     key = as_key(pod)
     check_key(_PODS, key)
     return Request(verb, _PODS, key.namespace, key.name, subresource, query, accept="application/json, */*")

@@ -15,14 +15,13 @@ from urllib.parse import quote
 
 import msgspec
 
-from informers.arguments import check_namespace
-from informers.errors import InvalidNameError, ScopeError
+from informers.errors import ScopeError
 from informers.key import ObjectKey
 from informers.list_watch import Outage, WatchListSupport, WatchStream
+from informers.names import as_namespace, check_name, check_scope
 from informers.objects.object import Object
 from informers.objects.selectors import Fields, FieldSelector, Labels, LabelSelector
 from informers.objects.views import plain
-from informers.redaction import brief_repr
 from informers.rest.decoder import ObjectDecoder
 from informers.transport.connection import Cancellation
 from workqueue.clock import validate_delay
@@ -228,21 +227,15 @@ def query_of(**values: Any) -> dict[str, str]:
 
 
 def selection(label_selector: Labels, field_selector: Fields) -> dict[str, str]:
-    """Return the query parameters for the two selectors. Text is left for the server to check.
-
-    Raises ValueError for a selector that selects nothing.
-    """
-    labels = label_selector if isinstance(label_selector, str) else LabelSelector.of(label_selector, "label_selector")
-    fields = field_selector if isinstance(field_selector, str) else FieldSelector.of(field_selector)
-    if labels == LabelSelector.nothing():
+    """Return the query parameters for the two selectors. Raises ValueError for a selector that selects nothing."""
+    labels, fields = LabelSelector.of(label_selector, "label_selector"), FieldSelector.of(field_selector)
+    if labels.impossible:
         raise ValueError("a selector that matches nothing cannot be sent to an API server")
     return query_of(labelSelector=str(labels) or None, fieldSelector=str(fields) or None)
 
 
 def write_options(dry_run: bool, field_manager: str | None, field_validation: str | None) -> dict[str, str]:
     """Return the query parameters that create, update, patch and apply have in common."""
-    if field_validation not in (None, "Strict", "Warn", "Ignore"):
-        raise ValueError(f"field_validation: expected 'Strict', 'Warn' or 'Ignore', got {field_validation!r}")
     return query_of(
         dryRun="All" if dry_run else None, fieldManager=field_manager or None, fieldValidation=field_validation
     )
@@ -252,8 +245,6 @@ def delete_options(
     propagation: str | None, grace_period: int | None, preconditions: Mapping[str, str], dry_run: bool
 ) -> bytes:
     """Return the body of a delete request."""
-    if propagation not in (None, "Background", "Foreground", "Orphan"):
-        raise ValueError(f"propagation: expected 'Background', 'Foreground' or 'Orphan', got {propagation!r}")
     options: dict[str, Any] = {"kind": "DeleteOptions", "apiVersion": "v1"}
     if propagation is not None:
         options["propagationPolicy"] = propagation
@@ -278,35 +269,19 @@ def key_of(obj: Mapping[str, Any], info: ResourceInfo) -> ObjectKey:
     """Return the key of an object that is to be written; its name may be empty. Raises ValueError for a wrong scope."""
     metadata = metadata_of(obj)
     key = ObjectKey(metadata.get("namespace") or "", metadata.get("name") or "")
-    _check_scope(info, key)
+    check_scope(key, info.kind, namespaced=info.namespaced)
     return key
-
-
-def check_name(what: str, name: str) -> None:
-    """Raise InvalidNameError unless `name` is one segment of a path, like client-go's ``IsValidPathSegmentName``."""
-    if name in ("", ".", "..") or "/" in name or "%" in name:
-        raise InvalidNameError(f"{what} {brief_repr(name)}: must not be empty, '.' or '..', or contain '/' or '%'")
 
 
 def check_key(info: ResourceInfo, key: ObjectKey) -> None:
     """Raise ValueError unless an object of the resource could have this key."""
-    _check_scope(info, key)
+    check_scope(key, info.kind, namespaced=info.namespaced)
     check_name(f"{info.kind} name", key.name)
-    if key.namespace:
-        check_name(f"{info.kind} namespace", key.namespace)
-
-
-def _check_scope(info: ResourceInfo, key: ObjectKey) -> None:
-    """Raise ValueError if a namespace is missing, or given for a cluster-scoped kind."""
-    if info.namespaced and not key.namespace:
-        raise ValueError(f"{info.kind} {key.name!r} needs a namespace, in its metadata or in a key 'namespace/name'")
-    if not info.namespaced and key.namespace:
-        raise ValueError(f"{info.kind} {key.name!r} is cluster-scoped, but has namespace {key.namespace!r}")
 
 
 def scope(info: ResourceInfo, namespace: str | None) -> str:
     """Return the namespace of a list or watch, "" for all. Raises ScopeError if the resource is cluster-scoped."""
-    check_namespace(namespace)
+    namespace = as_namespace(namespace)
     if namespace and not info.namespaced:
         raise ScopeError(
             f"{info.plural} are cluster-scoped and not in any namespace: use namespace=None, not {namespace!r}"

@@ -10,15 +10,17 @@ from __future__ import annotations
 import copy
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
-from typing import Any, Generic, Literal
+from typing import Annotated, Any, Generic, Literal
 
 import msgspec
 
+from informers.arguments import checked
 from informers.errors import KindNotFoundError, MalformedResponseError
-from informers.key import ObjectKey, as_key
+from informers.key import KeyLike, ObjectKey, as_key
 from informers.list_watch import ObjectList, WatchStream
+from informers.names import as_namespace, check_name
 from informers.objects.compression import Compression
-from informers.objects.models import ModelT, from_object, to_json
+from informers.objects.models import OBJECT, ModelT, as_mapping, from_object, to_json
 from informers.objects.object import Object
 from informers.objects.selectors import FieldRequirement, Fields, Labels
 from informers.objects.source import FieldCache
@@ -32,7 +34,6 @@ from informers.rest.request import (
     apply_body_of,
     body_of,
     check_key,
-    check_name,
     delete_options,
     key_of,
     metadata_of,
@@ -44,6 +45,7 @@ from informers.rest.request import (
 )
 from informers.rest.resource_list_watch import ResourceListWatch, describe_scope
 from informers.rest.wait_until import ObjectWait
+from workqueue.arguments import not_coroutine
 from workqueue.clock import Deadline, validate_delay
 
 FieldValidation = Literal["Strict", "Warn", "Ignore"]
@@ -64,11 +66,12 @@ _encode = msgspec.json.Encoder(enc_hook=plain).encode
 class Resource(Generic[ModelT]):
     """One resource of an API server. Created by `Client.resource`; does no I/O until the first call. Thread-safe.
 
-    Keys are `ObjectKey`s or strings: ``namespace/name``, or ``name`` for cluster-scoped kinds. Invalid arguments
-    raise ValueError (for a name, `InvalidNameError`) before anything is sent. Every call raises a subclass of
-    `ApiError` if the server returns an error (`KindNotFoundError` while it does not serve the kind), a subclass of
-    `TransportError` if no response arrives, and `MalformedResponseError` if the response is invalid. For writes,
-    `maybe_applied` of the error says whether the write may have taken effect.
+    Keys are `ObjectKey`s or strings: ``namespace/name``, or ``name`` for cluster-scoped kinds. An invalid argument
+    raises TypeError or ValueError (for a name, `InvalidNameError`) before anything is sent.
+
+    Every call raises a subclass of `ApiError` if the server returns an error (`KindNotFoundError` while it does not
+    serve the kind), a subclass of `TransportError` if no response arrives, and `MalformedResponseError` if the response
+    is invalid. For writes, `maybe_applied` of the error says whether the write may have taken effect.
 
     The resource of a model class returns models, except in `watch` and `list_watch`. It raises `MalformedObjectError`
     if an object does not match the class, even if that is the result of a successful write.
@@ -126,6 +129,11 @@ class Resource(Generic[ModelT]):
         return self._backend
 
     @property
+    def model(self) -> type[ModelT]:
+        """The class of the objects that are returned: a model class, or `Object`."""
+        return self._model
+
+    @property
     def _name(self) -> str:
         return f"{self.api_version} {self._kind}"
 
@@ -143,7 +151,8 @@ class Resource(Generic[ModelT]):
 
     # --- reads
 
-    def get(self, key: ObjectKey | str, *, subresource: str | None = None, timeout: float | None = None) -> ModelT:
+    @checked
+    def get(self, key: KeyLike, *, subresource: str | None = None, timeout: float | None = None) -> ModelT:
         """Return the latest state of an object.
 
         :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
@@ -154,6 +163,7 @@ class Resource(Generic[ModelT]):
         deadline = self._deadline(timeout)
         return self._send(self._request("get", key, subresource, deadline), deadline)
 
+    @checked
     def list(
         self,
         *,
@@ -196,6 +206,7 @@ class Resource(Generic[ModelT]):
             return page
         return msgspec.structs.replace(page, items=[obj.decode(self._model) for obj in page])
 
+    @checked
     def iterate(
         self,
         *,
@@ -236,6 +247,7 @@ class Resource(Generic[ModelT]):
                 raise MalformedResponseError(message, verb="list")
             token = page.continue_
 
+    @checked
     def watch(
         self,
         *,
@@ -286,6 +298,7 @@ class Resource(Generic[ModelT]):
             self._info = None
             raise
 
+    @checked
     def with_managed_fields(self, keep: bool = True) -> Resource[ModelT]:
         """Return a resource whose objects have their metadata.managedFields, whatever the client does.
 
@@ -297,6 +310,13 @@ class Resource(Generic[ModelT]):
         resource._managed_fields, resource._info = keep, None  # `info` drops the decoders
         return resource
 
+    def untyped(self) -> Resource:
+        """Return a resource of the same kind that returns `Object`s instead of models."""
+        resource: Resource[Any] = self if self._model is Object else copy.copy(self)
+        resource._model = Object
+        return resource
+
+    @checked
     def list_watch(
         self,
         *,
@@ -314,7 +334,8 @@ class Resource(Generic[ModelT]):
         :param managed_fields: keep metadata.managedFields; by default as the client does
         :param metadata_only: fetch the objects without spec, data and status
         """
-        resource = self._untyped()
+        namespace = as_namespace(namespace)
+        resource = self.untyped()
         if managed_fields is not None:
             resource = resource.with_managed_fields(managed_fields)
         labels, fields = map(selection(label_selector, field_selector).get, ("labelSelector", "fieldSelector"))
@@ -322,6 +343,7 @@ class Resource(Generic[ModelT]):
         return ResourceListWatch(
             partial(resource.list, **selected, metadata_only=metadata_only),
             partial(resource.watch, **selected, metadata_only=metadata_only),
+            known_info=lambda: resource._info,
             description=self._name + describe_scope(namespace, labels, fields),
             watch_list_support=self._backend.watch_list_support(self.description),
             compress=self._compression.for_kind((self._name, metadata_only)) if self._compression else None,
@@ -329,9 +351,10 @@ class Resource(Generic[ModelT]):
             cancel_scope=self._backend.cancel_scope,
         )
 
+    @checked
     def wait_until(
         self,
-        key: ObjectKey | str,
+        key: KeyLike,
         predicate: Callable[[ModelT | None], bool],
         timeout: float | None = None,
     ) -> ModelT | None:
@@ -348,16 +371,21 @@ class Resource(Generic[ModelT]):
         check_name(f"{self._name} name", key.name)
         by_name = str(FieldRequirement("metadata.name", key.name))
         selected: dict[str, Any] = {"namespace": key.namespace or None, "field_selector": by_name}
-        read, open_watch = partial(self._untyped().list, **selected), partial(self.watch, **selected)
+
+        def read(timeout: float | None) -> ObjectList:
+            deadline = self._deadline(timeout)
+            # Without a namespace the list would cover all namespaces, but no item would have this key.
+            check_key(self.info(timeout=deadline.left()), key)
+            return self.untyped().list(**selected, timeout=deadline.left())
 
         def decode(obj: Object | None) -> ModelT | None:
             return None if obj is None else from_object(obj, self._model)
 
         wait = ObjectWait(
             read,
-            open_watch,
+            partial(self.watch, **selected),
             key,
-            lambda obj: predicate(decode(obj)),
+            lambda obj: not_coroutine(predicate(decode(obj)), "predicate"),
             timeout,
             description=self.description,
             remaining=self._backend.remaining,
@@ -366,9 +394,10 @@ class Resource(Generic[ModelT]):
 
     # --- writes
 
+    @checked
     def create(
         self,
-        obj: ModelT | Mapping[str, Any],
+        obj: Annotated[ModelT | Mapping[str, Any], OBJECT],
         *,
         subresource: str | None = None,
         dry_run: bool = False,
@@ -391,7 +420,7 @@ class Resource(Generic[ModelT]):
         """
         deadline = self._deadline(timeout)
         info = self.info(timeout=deadline.left())
-        manifest = _manifest(obj)
+        manifest = as_mapping(obj)
         key = key_of(manifest, info)
         if subresource and not key.name:
             raise ValueError("metadata.name is required")
@@ -407,9 +436,10 @@ class Resource(Generic[ModelT]):
         )
         return self._send(request, deadline)
 
+    @checked
     def replace(
         self,
-        obj: ModelT | Mapping[str, Any],
+        obj: Annotated[ModelT | Mapping[str, Any], OBJECT],
         *,
         subresource: str | None = None,
         unconditional: bool = False,
@@ -437,7 +467,7 @@ class Resource(Generic[ModelT]):
         """
         deadline = self._deadline(timeout)
         info = self.info(timeout=deadline.left())
-        manifest = _manifest(obj)
+        manifest = as_mapping(obj)
         key = key_of(manifest, info)
         if not key.name:
             raise ValueError("metadata.name is required")
@@ -452,9 +482,10 @@ class Resource(Generic[ModelT]):
         body = body_of(manifest, info, subresource)
         return self._send(Request("update", info, key.namespace, key.name, subresource or "", query, body), deadline)
 
+    @checked
     def patch(
         self,
-        key: ObjectKey | str,
+        key: KeyLike,
         patch: Mapping[str, Any] | Sequence[Mapping[str, Any]],
         *,
         type: PatchType = "merge",
@@ -479,8 +510,6 @@ class Resource(Generic[ModelT]):
         :raises NotFoundError: the object does not exist
         :raises ValueError: `patch` does not fit `type`
         """
-        if type not in ("merge", "json", "strategic"):
-            raise ValueError(f"type: expected 'merge', 'json' or 'strategic', got {type!r}")
         if (type == "json") != (not isinstance(patch, Mapping)):
             raise ValueError("patch: expected a list of operations for a JSON patch, and a mapping for any other type")
         deadline = self._deadline(timeout)
@@ -488,9 +517,10 @@ class Resource(Generic[ModelT]):
         request = self._request("patch", key, subresource, deadline, query, _encode(patch), _PATCH_TYPES[type])
         return self._send(request, deadline)
 
+    @checked
     def apply(
         self,
-        obj: ModelT | Mapping[str, Any],
+        obj: Annotated[ModelT | Mapping[str, Any], OBJECT],
         *,
         field_manager: str,
         force: bool = False,
@@ -515,7 +545,7 @@ class Resource(Generic[ModelT]):
             raise ValueError("field_manager is required")
         deadline = self._deadline(timeout)
         info = self.info(timeout=deadline.left())
-        manifest = _manifest(obj)
+        manifest = as_mapping(obj)
         key = key_of(manifest, info)
         if not key.name:
             raise ValueError("metadata.name is required")
@@ -530,9 +560,10 @@ class Resource(Generic[ModelT]):
             deadline,
         )
 
+    @checked
     def delete(
         self,
-        key: ObjectKey | str,
+        key: KeyLike,
         *,
         propagation: Propagation | None = None,
         grace_period: int | None = None,
@@ -563,6 +594,7 @@ class Resource(Generic[ModelT]):
         deleted = self._fetch(self._request("delete", key, None, deadline, body=body), deadline)
         return None if deleted.get("kind") == "Status" else from_object(deleted, self._model)
 
+    @checked
     def delete_collection(
         self,
         *,
@@ -603,11 +635,6 @@ class Resource(Generic[ModelT]):
 
     # --- models
 
-    def _untyped(self) -> Resource:
-        resource: Resource[Any] = self if self._model is Object else copy.copy(self)
-        resource._model = Object
-        return resource
-
     def _require_untyped(self, option: str) -> None:
         if self._model is not Object:
             name = self._model.__name__
@@ -636,7 +663,7 @@ class Resource(Generic[ModelT]):
     def _request(
         self,
         verb: str,
-        key: ObjectKey | str,
+        key: KeyLike,
         subresource: str | None,
         deadline: Deadline,
         query: Mapping[str, str] | None = None,
@@ -674,7 +701,3 @@ class Resource(Generic[ModelT]):
             options: dict[str, Any] = {"cache": self._cache, "managed_fields": self._managed_fields}
             decoders[metadata_only] = ObjectDecoder(info.api_version, info.kind, partial=metadata_only, **options)
         return decoders[metadata_only]
-
-
-def _manifest(obj: object) -> Mapping[str, Any]:
-    return obj if isinstance(obj, Mapping) else to_json(obj)

@@ -8,6 +8,7 @@ from contextlib import AbstractContextManager
 
 from informers.list_watch import ListWatch, ObjectList, Outage, Versions, WatchListSupport, WatchStream
 from informers.objects.compression import Compress
+from informers.rest.request import ResourceInfo
 from informers.transport.connection import Cancellation
 
 _PACE = 64 << 10
@@ -25,6 +26,7 @@ class ResourceListWatch(ListWatch):
 
     :param read: `Resource.list`, with the scope already bound
     :param open_watch: `Resource.watch`, with the scope already bound
+    :param known_info: returns what discovery has said about the resource, or None before the first request
     :param cancel_scope: makes a cancellation apply to the requests of this thread; see `Backend.cancel_scope`
     """
 
@@ -33,6 +35,7 @@ class ResourceListWatch(ListWatch):
         read: Callable[..., ObjectList],
         open_watch: Callable[..., WatchStream],
         *,
+        known_info: Callable[[], ResourceInfo | None],
         description: str,
         watch_list_support: WatchListSupport,
         outage: Outage,
@@ -43,10 +46,16 @@ class ResourceListWatch(ListWatch):
         self.watch_list_support = watch_list_support
         self.outage = outage
         self.compress = compress
+        self._known_info = known_info
         self._read = read
         self._open_watch = open_watch
         self._cancel_scope = cancel_scope
         self._cancellation = Cancellation(_PACE)
+
+    def is_namespaced(self) -> bool | None:
+        """See `ListWatch.is_namespaced`."""
+        info = self._known_info()
+        return None if info is None else info.namespaced
 
     def for_one_reader(self) -> ResourceListWatch:
         """See `ListWatch.for_one_reader`."""

@@ -1,4 +1,4 @@
-"""Helpers around single requests: wait until an object reaches a state, and retry a write after a conflict."""
+"""`ObjectWait`: waits until one object reaches a state, for `Resource.wait_until`."""
 
 from __future__ import annotations
 
@@ -6,16 +6,13 @@ import random
 import threading
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
-from informers.errors import ApiError, ConflictError, ExpiredError, GoneError, RequestError, Timeout
+from informers.errors import ApiError, ExpiredError, GoneError, RequestError, Timeout
 from informers.key import ObjectKey
 from informers.list_watch import ObjectList, WatchStream
 from informers.objects.object import Object
-from workqueue.clock import Clock, Deadline, MonotonicClock, validate_seconds
+from workqueue.clock import Deadline
 from workqueue.rate_limiters import exponential_delay
-
-T = TypeVar("T")
 
 _FIRST_PAUSE = 0.1
 _LONGEST_PAUSE = 5.0
@@ -117,31 +114,3 @@ class ObjectWait:
 
     def _sleep(self, seconds: float) -> None:
         time.sleep(min(limit for limit in (seconds, self._left(), self._remaining()) if limit is not None))
-
-
-def retry_on_conflict(
-    fn: Callable[[], T], *, attempts: int = 5, delay: float = 0.01, factor: float = 2.0, clock: Clock | None = None
-) -> T:
-    """Call `fn` until it raises no ConflictError, and return its result, like client-go's ``retry.RetryOnConflict``.
-
-    :param fn: reads the object, changes it and writes it; it must read again in each call
-    :param attempts: the most calls
-    :param delay: seconds before the second call, plus up to 50% jitter
-    :param factor: by which the delay grows with each further call
-    :param clock: measures the delays; real time by default
-    :raises ConflictError: that of the last attempt
-    :raises ValueError: `attempts` is below 1
-    """
-    if attempts < 1:
-        raise ValueError(f"attempts must be at least 1, not {attempts}")
-    clock = clock or MonotonicClock()
-    condition = threading.Condition()
-    for attempt in range(attempts - 1):
-        try:
-            return fn()
-        except ConflictError:
-            until = clock.now() + validate_seconds(delay, "delay") * factor**attempt * random.uniform(1.0, 1.5)
-            with condition:
-                while (left := until - clock.now()) > 0:
-                    clock.wait(condition, left)
-    return fn()

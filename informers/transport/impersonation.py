@@ -6,7 +6,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from urllib.parse import quote
 
+from informers.arguments import checked
 
+
+@checked
 @dataclass(frozen=True, slots=True)
 class Impersonation:
     """The user to impersonate, as with ``kubectl --as``. The server checks that the client's own user is allowed to.

@@ -1,0 +1,75 @@
+"""The rules for namespaces and for the names in keys. The library and the command line both use them. Pure.
+
+A wrong namespace causes no error on a server: a list is empty, and a cache syncs without any object. So a namespace
+that cannot exist is rejected before it is used.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import TypeAlias
+
+from informers.arguments import expect
+from informers.errors import InvalidNameError, ScopeError
+from informers.key import ObjectKey
+from informers.redaction import brief_repr
+
+Namespaces: TypeAlias = str | Sequence[str] | None
+
+_DNS_LABEL = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")  # RFC 1123
+NAMESPACE = "the name of one namespace (1 to 63 lower-case letters, digits and '-', with no '-' at either end)"
+"""What `is_namespace` accepts, for error messages."""
+
+
+def is_namespace(name: str) -> bool:
+    """Whether a namespace can have this name, like apimachinery's ``ValidateNamespaceName``."""
+    return _DNS_LABEL.fullmatch(name) is not None
+
+
+def check_namespace(name: str, argument: str = "namespace") -> None:
+    """Raise InvalidNameError unless a namespace can have this name."""
+    if not is_namespace(name):
+        raise InvalidNameError(f"{argument}: expected {NAMESPACE}, got {brief_repr(name)}")
+
+
+def as_namespace(namespace: str | None) -> str | None:
+    """Return the name of one namespace, or None for all. As in client-go, "" also means all.
+
+    Raises TypeError and InvalidNameError.
+    """
+    if namespace is None or namespace == "":
+        return None
+    expect(isinstance(namespace, str), "namespace", "a string or None", namespace)
+    check_namespace(namespace)
+    return namespace
+
+
+def as_namespaces(namespaces: Namespaces, argument: str = "namespace") -> tuple[str, ...] | None:
+    """Return the sorted names of one or several namespaces, or None for all. Raises ValueError."""
+    if namespaces is None or namespaces == "":
+        return None
+    names = (namespaces,) if isinstance(namespaces, str) else tuple(sorted(set(namespaces)))
+    if not names:
+        raise ValueError(f"{argument}: expected at least one namespace, or None for all; got {namespaces!r}")
+    if "" in names:
+        raise ValueError(f'{argument}: "" (all namespaces) cannot be combined with others')
+    for name in names:
+        check_namespace(name, argument)
+    return names
+
+
+def check_name(what: str, name: str) -> None:
+    """Raise InvalidNameError unless `name` is one segment of a path, like client-go's ``IsValidPathSegmentName``."""
+    if name in ("", ".", "..") or "/" in name or "%" in name:
+        raise InvalidNameError(f"{what} {brief_repr(name)}: must not be empty, '.' or '..', or contain '/' or '%'")
+
+
+def check_scope(key: ObjectKey, kind: str, *, namespaced: bool) -> None:
+    """Raise ScopeError or InvalidNameError unless an object of the kind can be in the namespace of `key`."""
+    if namespaced and not key.namespace:
+        raise ScopeError(f"{kind} {key.name!r} needs a namespace, in its metadata or in a key 'namespace/name'")
+    if not namespaced and key.namespace:
+        raise ScopeError(f"{kind} {key.name!r} is cluster-scoped, but has namespace {key.namespace!r}")
+    if namespaced:
+        check_namespace(key.namespace, f"namespace of {kind} {key.name!r}")

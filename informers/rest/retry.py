@@ -1,0 +1,111 @@
+"""`retry_on_conflict`: repeats a read and a write while others change the object in between."""
+
+from __future__ import annotations
+
+import inspect
+import json
+import random
+import threading
+from collections.abc import Awaitable, Callable, Coroutine, Iterator
+from typing import Any, TypeVar, overload
+
+from informers.arguments import checked
+from informers.errors import ConflictError
+from workqueue.clock import Clock, Deadline, MonotonicClock, validate_delay
+
+T = TypeVar("T")
+
+
+@overload
+def retry_on_conflict(
+    fn: Callable[[], Awaitable[T]],
+    *,
+    attempts: int = 5,
+    delay: float = 0.01,
+    factor: float = 2.0,
+    clock: Clock | None = None,
+) -> Coroutine[Any, Any, T]: ...
+@overload
+def retry_on_conflict(
+    fn: Callable[[], T], *, attempts: int = 5, delay: float = 0.01, factor: float = 2.0, clock: Clock | None = None
+) -> T: ...
+@checked
+def retry_on_conflict(
+    fn: Callable[[], object | Awaitable[object]],
+    *,
+    attempts: int = 5,
+    delay: float = 0.01,
+    factor: float = 2.0,
+    clock: Clock | None = None,
+) -> Any:
+    """Call `fn` until it raises no conflict, and return its result, like client-go's ``retry.RetryOnConflict``.
+
+    A conflict is a `ConflictError`, or the ``ApiException`` that the official client raises for the same response. The
+    status 409 with the reason AlreadyExists is not a conflict, because another attempt would fail in the same way.
+
+    If `fn` is async or returns an awaitable, this function returns a coroutine: ``await retry_on_conflict(write)``.
+    The delays then do not block the event loop.
+
+    :param fn: reads the object, changes it and writes it; it must read again in each call
+    :param attempts: the most calls
+    :param delay: seconds before the second call, plus up to 50% jitter
+    :param factor: by which the delay grows with each further call
+    :param clock: measures the delays; real time by default
+    :raises ConflictError: or ``ApiException``, the conflict of the last attempt
+    :raises ValueError: `attempts` is below 1, or `delay` or `factor` is negative
+    """
+    if attempts < 1:
+        raise ValueError(f"attempts must be at least 1, not {attempts}")
+    validate_delay(delay, "delay")
+    validate_delay(factor, "factor")
+    delays = (delay * factor**retry * random.uniform(1.0, 1.5) for retry in range(attempts - 1))
+    clock = clock or MonotonicClock()
+    while True:
+        try:
+            result = fn()
+        except Exception as error:  # noqa: BLE001 - raised again unless it is a conflict
+            _sleep(_delay_after(error, delays), clock)
+        else:
+            return _retry_async(result, fn, delays, clock) if inspect.isawaitable(result) else result
+
+
+async def _retry_async(first: Awaitable[T], fn: Callable[[], Any], delays: Iterator[float], clock: Clock) -> T:
+    pending: Awaitable[T] | None = first
+    while True:
+        try:
+            return await (fn() if pending is None else pending)
+        except Exception as error:  # noqa: BLE001 - raised again unless it is a conflict
+            await _sleep_async(_delay_after(error, delays), clock)
+        pending = None
+
+
+def _delay_after(error: Exception, delays: Iterator[float]) -> float:
+    """Return the seconds until the next attempt. Raises `error` if it is no conflict, or if no attempt is left."""
+    if not _is_conflict(error) or (seconds := next(delays, None)) is None:
+        raise error
+    return seconds
+
+
+def _is_conflict(error: Any) -> bool:
+    """Like apimachinery's ``errors.IsConflict``. The official client is optional, so its classes are not imported."""
+    if isinstance(error, ConflictError):
+        return True
+    if not any(cls.__name__ == "ApiException" for cls in type(error).__mro__) or error.status != 409:
+        return False
+    try:
+        return bool(json.loads(error.body)["reason"] != "AlreadyExists")
+    except (KeyError, TypeError, ValueError):  # without a reason, the status code decides
+        return True
+
+
+def _sleep(seconds: float, clock: Clock) -> None:
+    deadline, never_notified = Deadline(seconds, clock), threading.Condition()
+    with never_notified:
+        while left := deadline.left():
+            clock.wait(never_notified, left)
+
+
+async def _sleep_async(seconds: float, clock: Clock) -> None:
+    import asyncio  # here, because most users never need asyncio, which is slow to import
+
+    await clock.wait_async(asyncio.Event(), seconds)
