@@ -16,11 +16,13 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 
+from informers.arguments import checked
 from leaderelection.errors import ElectionConfigError
 
 _MAX_LEASE_DURATION = 2**31 - 1  # an int32 in the API
 
 
+@checked
 @dataclass(frozen=True)
 class Config:
     """The durations of leader election in seconds. The defaults are client-go's. An elector calls `validate`."""
@@ -55,7 +57,7 @@ class Config:
         """
         for name in ("lease_duration", "renew_deadline", "retry_period"):
             value = getattr(self, name)
-            if not isinstance(value, int | float) or not 0 < value < math.inf:
+            if not 0 < value < math.inf:
                 raise ElectionConfigError(f"{name} must be above 0 and finite, not {value!r}; give a number of seconds")
         if not 0 <= self.jitter < math.inf:
             raise ElectionConfigError(f"jitter must be at least 0 and finite, not {self.jitter!r}")
@@ -79,7 +81,7 @@ class Config:
                 "so the lease could not be renewed in time"
             )
         timeout = self.attempt_timeout
-        if not isinstance(timeout, int | float) or not 0 < timeout <= self.renew_deadline - self.retry_period:
+        if not 0 < timeout <= self.renew_deadline - self.retry_period:
             raise ElectionConfigError(
                 f"request_timeout must be above 0 and at most renew_deadline - retry_period: {timeout!r} is not within "
                 f"{self.renew_deadline} - {self.retry_period}, so a renewal could not be answered in time"

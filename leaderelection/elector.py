@@ -18,6 +18,7 @@ from contextlib import closing, contextmanager
 from functools import partial
 from typing import TYPE_CHECKING
 
+from informers.arguments import checked
 from leaderelection.clock import WAKE_INTERVAL, BootClock
 from leaderelection.config import Config
 from leaderelection.core import ElectorCore, Record, Write
@@ -36,6 +37,7 @@ from leaderelection.lock import Lock
 from leaderelection.metrics import ElectorMetricsProvider
 from leaderelection.release_watcher import ReleaseWatcher
 from leaderelection.reporter import Reporter, describe
+from workqueue.arguments import not_coroutine
 from workqueue.clock import Clock
 from workqueue.fork import after_fork
 
@@ -86,6 +88,7 @@ class LeaderElector:
     _core_type = ElectorCore
     _release_attempts = 3
 
+    @checked
     def __init__(
         self,
         lock: Lock,
@@ -103,12 +106,10 @@ class LeaderElector:
         rng: random.Random | None = None,
         metrics: ElectorMetricsProvider | None = None,
     ) -> None:
-        if not isinstance(config, Config):
-            raise ElectionConfigError(f"config must be a leaderelection.Config, not {config!r}")
         config.validate()
-        if not isinstance(identity, str) or not identity:
+        if not identity:
             raise ElectionConfigError(f"identity must be a non-empty str, not {identity!r}")
-        if worker_timeout is not None and not (isinstance(worker_timeout, int | float) and worker_timeout >= 0):
+        if worker_timeout is not None and not worker_timeout >= 0:
             raise ElectionConfigError(f"worker_timeout must be at least 0 or None, not {worker_timeout!r}")
         self.identity = identity
         self.config = config
@@ -169,6 +170,7 @@ class LeaderElector:
         """The number of failed attempts to read or write the lock; lost races do not count."""
         return self._failed_attempts
 
+    @checked
     def check(self, tolerance: float = 0.0) -> None:
         """Health check: raise `NotRenewed` if the worker is still running although its lease has expired.
 
@@ -188,6 +190,7 @@ class LeaderElector:
 
     # -- running -----------------------------------------------------------------------------------------------------
 
+    @checked
     def run(self, stop: threading.Event) -> None:
         """Compete for the lock, then lead for one term. Blocks until the term has ended or `stop` is set.
 
@@ -346,7 +349,7 @@ class LeaderElector:
 
     def _work(self, leadership: Leadership) -> None:
         try:
-            self._on_started_leading(leadership)
+            not_coroutine(self._on_started_leading(leadership), "on_started_leading")
         except BaseException as error:  # noqa: BLE001 - raised again by run
             _log.error("%s: the worker of term %s failed", self.name, leadership.number, exc_info=error)
             self._worker_error = error

@@ -12,27 +12,28 @@ So each write replaces exactly the version that was read, and marks the object w
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from informers.arguments import checked
 from informers.errors import AlreadyExistsError, ConflictError, NotFoundError
-from informers.key import ObjectKey, as_key
-from informers.rest.wait_until import retry_on_conflict
+from informers.key import KeyLike, ObjectKey, as_key
+from informers.objects.models import ModelT, from_object
+from informers.objects.object import Object
+from informers.rest.resource import Resource
+from informers.rest.retry import retry_on_conflict
 from leaderelection.core import version_number
 from leaderelection.errors import Superseded
 from leaderelection.leadership import Leadership
-
-if TYPE_CHECKING:
-    from informers.objects.object import Object
-    from informers.rest.resource import Resource
-
+from workqueue.arguments import not_coroutine
 
 FENCING_ANNOTATION = "leaderelection.pysedna.io/fencing-token"
 """The mark: `FencingToken.resource_version` of the term that wrote the object last."""
 
 
+@checked
 def fenced_update(
-    leadership: Leadership, resource: Resource, key: ObjectKey | str, change: Callable[[dict[str, Any]], object]
-) -> Object:
+    leadership: Leadership, resource: Resource[ModelT], key: KeyLike, change: Callable[[dict[str, Any]], object]
+) -> ModelT:
     """Change or create an object, unless a later leader has written it. Returns it as stored.
 
     `change` changes a dict in place: a copy of the stored object, or an object with only a name if there is none. It
@@ -41,17 +42,18 @@ def fenced_update(
     A deleted object has no mark, so an old leader can create it again. To prevent that, remove its contents instead.
 
     :param leadership: the current term, whose token marks the object
-    :param resource: the client of the object's kind, from `Client.resource`
+    :param resource: the client of the object's kind, from `Client.resource`. If that is the resource of a model
+        class, the result is a model, but `change` still gets a dict
     :param key: an `ObjectKey`, or "namespace/name"
     :param change: edits the object; its result is ignored
     :raises NotLeading: the term has ended; `Superseded` if a later leader has written the object
     :raises ConflictError: the object was changed during each of several attempts
     """
-    key = as_key(key)
+    key, untyped = as_key(key), resource.untyped()  # a model would lose the fields that its class does not have
 
     def attempt() -> Object:
         leadership.guard()
-        stored = _read(resource, key)
+        stored = _read(untyped, key)
         if stored is None:
             uid = version = None
             draft: dict[str, Any] = {"metadata": {"namespace": key.namespace, "name": key.name}}
@@ -59,20 +61,20 @@ def fenced_update(
             _check(stored, leadership)
             uid, version = stored.uid, stored.resource_version
             draft = stored.to_dict()
-        change(draft)
+        not_coroutine(change(draft), "change")
         # `change` may have replaced the metadata, but the write must still replace exactly what was checked.
         metadata = draft["metadata"] = dict(draft.get("metadata") or {})
         metadata.update(namespace=key.namespace, name=key.name, uid=uid, resourceVersion=version)
         mark = {FENCING_ANNOTATION: str(leadership.token.resource_version)}
         metadata["annotations"] = {**(metadata.get("annotations") or {}), **mark}
         leadership.guard()
-        write, outdated = (resource.create, AlreadyExistsError) if stored is None else (resource.replace, NotFoundError)
+        write, outdated = (untyped.create, AlreadyExistsError) if stored is None else (untyped.replace, NotFoundError)
         try:
             return write(draft)
         except outdated as error:
             raise ConflictError(error.message) from error  # so that it is read and tried again
 
-    return retry_on_conflict(attempt)
+    return from_object(retry_on_conflict(attempt), resource.model)
 
 
 def _read(resource: Resource, key: ObjectKey) -> Object | None:

@@ -13,6 +13,7 @@ from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
+from informers.arguments import checked
 from informers.errors import (
     AlreadyExistsError,
     ApiError,
@@ -22,14 +23,17 @@ from informers.errors import (
     KindNotFoundError,
     NotFoundError,
     RequestTimeout,
+    ScopeError,
     ServerTimeoutError,
     ServiceUnavailableError,
     TooManyRequestsError,
     TransportError,
     UnauthorizedError,
 )
-from informers.key import ObjectKey, as_key
+from informers.key import KeyLike, ObjectKey, as_key
+from informers.names import check_name, check_namespace
 from informers.objects.timestamps import format_micro_time, parse_micro_time
+from informers.rest.client import Client
 from informers.transport.urgency import urgent
 from leaderelection.core import Record, Version
 from leaderelection.errors import FailureReason, LockConflict, LockError
@@ -37,7 +41,6 @@ from leaderelection.errors import FailureReason, LockConflict, LockError
 if TYPE_CHECKING:
     from informers.list_watch import ListWatch, WatchStream
     from informers.objects.object import Object
-    from informers.rest.client import Client
 
 
 _TABLE_ANNOTATION = "leaderelection.pysedna.io/shards"
@@ -125,10 +128,10 @@ class LeaseLock(WatchableLock):
     :raises ValueError: `key` lacks a namespace or a name
     """
 
-    def __init__(self, client: Client, key: ObjectKey | str) -> None:
+    @checked
+    def __init__(self, client: Client, key: KeyLike) -> None:
         self.key = as_key(key)
-        if not self.key.namespace or not self.key.name:
-            raise ValueError(f"key must have a namespace and a name, such as default/my-lease, not {str(self.key)!r}")
+        check_lease_key(self.key, "key")
         self._leases = client.resource("coordination.k8s.io/v1", "Lease")
 
     def __str__(self) -> str:
@@ -302,3 +305,11 @@ class MemoryLock(Lock):
             self._creations += 1
         self._record = replace(record, version=Version(f"uid-{self._creations}", str(self._writes)))
         return self._record
+
+
+def check_lease_key(key: ObjectKey, argument: str) -> None:
+    """Raise ValueError unless a Lease can have this key. With a wrong key, a candidate would try for ever."""
+    if not key.namespace:
+        raise ScopeError(f"{argument}: expected a namespace and a name, such as default/my-lease, got {str(key)!r}")
+    check_namespace(key.namespace, f"namespace of {argument}")
+    check_name(f"name of {argument}", key.name)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Protocol
 
+from informers.arguments import checked
 from leaderelection.errors import FailureReason
 
 if TYPE_CHECKING:
@@ -61,6 +62,7 @@ class PrometheusElectorMetrics:
     :param registry: the registry to use, by default a new one; also available as the attribute `registry`
     """
 
+    @checked
     def __init__(self, registry: CollectorRegistry | None = None) -> None:
         from prometheus_client import CollectorRegistry, Counter, Gauge
 

@@ -9,6 +9,7 @@ from functools import partial
 from leaderelection.errors import FailureReason, LockConflict, LockError
 from leaderelection.leadership import ElectionEvent, ElectionEventType
 from leaderelection.metrics import ElectorMetrics, ElectorMetricsProvider
+from workqueue.arguments import not_coroutine
 
 _log = logging.getLogger(__name__)
 
@@ -36,7 +37,7 @@ class Reporter:
         if callback is None:
             return
         try:
-            callback()
+            not_coroutine(callback(), "the callback")
         except Exception:  # noqa: BLE001 - a callback's error must not end a term
             _log.exception("%s: a callback raised an exception", self._name)
 

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
+from informers.arguments import checked
 from leaderelection.config import Config
 from leaderelection.core import Record
 from leaderelection.elector import LeaderElector
@@ -64,6 +65,7 @@ class ShardElector(LeaderElector):
     _core_type = ShardCore
     _release_attempts = 20  # when all replicas stop together, each conflicts with all others
 
+    @checked
     def __init__(
         self,
         lock: Lock,
@@ -91,6 +93,7 @@ class ShardElector(LeaderElector):
         with self._changed:
             return {name: len(member.buckets - {LEADER}) for name, member in self._core.table.items() if name}
 
+    @checked
     def drained(self, buckets: Iterable[int]) -> None:
         """Confirm that all work on `buckets` has ended, so that other replicas can take them. Does not block.
 

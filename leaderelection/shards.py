@@ -29,6 +29,7 @@ from typing import Annotated
 
 import msgspec
 
+from informers.key import KeyLike, as_key
 from leaderelection.config import Config
 from leaderelection.core import ElectorCore, Record, Term, Write, token_of
 
@@ -43,12 +44,12 @@ _ALL = frozenset(range(LEADER + 1))
 _UNKNOWN = ""  # the name of the entry that stands for replicas that may be missing from the table
 
 
-def bucket_of(key: str) -> int:
+def bucket_of(key: KeyLike) -> int:
     """Return the bucket of a key, from 0 to 127. It is the same in every process and version.
 
-    :param key: such as "namespace/name"
+    :param key: an `informers.ObjectKey`, an object, or any text, such as "namespace/name"
     """
-    return zlib.crc32(str(key).encode()) % BUCKETS
+    return zlib.crc32((key if isinstance(key, str) else str(as_key(key))).encode()) % BUCKETS
 
 
 class Member(msgspec.Struct, frozen=True, rename="camel"):
