@@ -8,6 +8,8 @@ import ssl
 import threading
 from pathlib import Path
 
+from informers.arguments import checked
+
 _log = logging.getLogger(__name__)
 
 
@@ -23,6 +25,7 @@ class Certificate:
     :raises OSError: a file cannot be read, or the key does not belong to the certificate
     """
 
+    @checked
     def __init__(self, certificate: str | Path, key: str | Path) -> None:
         self._files = (Path(certificate), Path(key))
         self._lock = threading.Lock()

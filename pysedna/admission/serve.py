@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 
+from informers.arguments import checked
 from pysedna.admission.certificate import Certificate
 from pysedna.admission.functions import handler
 from pysedna.admission.review import Handler
@@ -13,6 +14,7 @@ from pysedna.controller import ControllerError, Manager
 from pysedna.controller.manager.manager import runtime_of
 
 
+@checked
 @contextmanager
 def serve_webhooks(manager: Manager, certificate: Certificate, *, address: str = ":9443") -> Iterator[int]:
     """Serve the webhooks and conversions of a manager over HTTPS, and yield the port. `pysedna run` does this for you.

@@ -9,9 +9,10 @@ from collections.abc import Callable, Coroutine, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import Any, TypeVar, overload
 
-from informers import KindNotFoundError, Lister, Object, ObjectKey
+from informers import Client, KeyLike, KindNotFoundError, Lister, Object
+from informers.arguments import checked
 from informers.key import as_key
 from informers.objects.models import Kind, from_object, kind_of
 from informers.objects.selectors import Labels
@@ -25,9 +26,6 @@ from pysedna.controller.reconcile.caches import CacheMiss, get_live
 from pysedna.controller.reconcile.runtime import Lifespan, Values, value_of
 from pysedna.controller.reconcile.seen_secrets import SECRET
 from workqueue import Clock
-
-if TYPE_CHECKING:
-    from informers import Client
 
 T = TypeVar("T")
 
@@ -73,6 +71,7 @@ class Context:
     :param lifespans: what `state` returns for each lifespan
     """
 
+    @checked
     def __init__(
         self,
         client: Client,
@@ -126,10 +125,10 @@ class Context:
         return value_of(self._attempt.lifespans, lifespan)
 
     @overload
-    def get(self, kind: type[T], key: ObjectKey | str) -> T | None: ...
+    def get(self, kind: type[T], key: KeyLike) -> T | None: ...
     @overload
-    def get(self, kind: tuple[str, str], key: ObjectKey | str) -> Object | None: ...
-    def get(self, kind: Kind, key: ObjectKey | str) -> Any | None:
+    def get(self, kind: tuple[str, str], key: KeyLike) -> Object | None: ...
+    def get(self, kind: Kind, key: KeyLike) -> Any | None:
         """Return an object, or None if it does not exist.
 
         A cache of the controller answers if it can, and may lag behind the server. Otherwise the server is asked: if
@@ -161,10 +160,10 @@ class Context:
         return [*self.client.resource(kind).iterate(namespace=namespace, label_selector=selector)]
 
     @overload
-    async def get_async(self, kind: type[T], key: ObjectKey | str) -> T | None: ...
+    async def get_async(self, kind: type[T], key: KeyLike) -> T | None: ...
     @overload
-    async def get_async(self, kind: tuple[str, str], key: ObjectKey | str) -> Object | None: ...
-    async def get_async(self, kind: Kind, key: ObjectKey | str) -> Any | None:
+    async def get_async(self, kind: tuple[str, str], key: KeyLike) -> Object | None: ...
+    async def get_async(self, kind: Kind, key: KeyLike) -> Any | None:
         """Like `get`, but a request does not block the event loop.
 
         :param kind: a model class, or (api_version, kind)
@@ -239,6 +238,7 @@ class Context:
         """
         return [_decode(child, kind) for child in self._require("children").children.current(kind_of(kind))]
 
+    @checked
     def apply_children(self, *stages: Iterable[Child], prune: bool = True, check: bool = True) -> Children:
         """Name all children of the object that is reconciled: create or update them, and return them as stored.
 
@@ -261,6 +261,7 @@ class Context:
         """
         return self._require("apply_children").children.apply(stages, prune=prune, check=check)
 
+    @checked
     def apply_children_async(
         self, *stages: Iterable[Child], prune: bool = True, check: bool = True
     ) -> Coroutine[Any, Any, Children]:
@@ -283,6 +284,7 @@ class Context:
         """Like `save_status`, for `async` reconciles. If it is not awaited, the reconcile fails."""
         return self._on_thread("save_status_async", self.save_status)
 
+    @checked
     def update_status(self, update: Callable[[Any], None]) -> bool:
         """Change a status that cannot be merged with what others write, such as a state machine, and store it now.
 

@@ -11,6 +11,7 @@ from typing import Annotated, Any, ClassVar, Literal, dataclass_transform
 import msgspec
 
 from informers import ObjectKey
+from informers.arguments import checked
 from pysedna.controller.util.conditions import set_condition
 from pysedna.crds.formats import FORMATS
 
@@ -81,6 +82,7 @@ class Status(msgspec.Struct, kw_only=True, rename="camel"):
         """
         return any(condition.type == type and condition.status == "True" for condition in self.conditions)
 
+    @checked
     def set(
         self, type: str, status: bool | Literal["True", "False", "Unknown"], *, reason: str, message: str = ""
     ) -> None:

@@ -24,6 +24,8 @@ import math
 from collections.abc import Sequence
 from typing import Any
 
+from informers.arguments import checked
+
 
 class ControllerError(Exception):
     """Base class of the exceptions of this package."""
@@ -49,8 +51,9 @@ class TemporaryError(ControllerError):
 
     delay: float | None = None
 
+    @checked
     def __init__(self, *args: object, delay: float | None = None) -> None:
-        if delay is not None and not (isinstance(delay, int | float) and 0 <= delay < math.inf):
+        if delay is not None and not 0 <= delay < math.inf:
             raise ValueError(f"delay must be at least 0 seconds and finite, not {delay!r}")
         super().__init__(*args)
         self.delay = delay

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Awaitable, Callable
-from typing import Any, Protocol, cast
+from typing import Protocol, cast
 
 from informers import ObjectKey
-from pysedna.controller.arguments import expect, takes_two_arguments
+from informers.arguments import expect
 from pysedna.controller.context import Context, context_of
 from pysedna.controller.reconcile.attempt import Attempt
 from pysedna.controller.reconcile.result import Result
@@ -42,15 +42,10 @@ class Reconciler(Protocol):
 Reconcile = ReconcileFunction | Reconciler
 
 
-def reconcile_function(reconcile: object, argument: str = "reconcile", first: str = "key") -> ReconcileFunction:
-    """Return the function to call for each key. Raises TypeError if every call of it would fail."""
-    expect(not inspect.isclass(reconcile), argument, "an instance", reconcile)
-    function: Any = getattr(reconcile, "reconcile", reconcile)
-    expect(callable(function), argument, "a function or an object with a method reconcile", reconcile)
-    has_yield = inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
-    expect(not has_yield, argument, "a function without yield", reconcile)
-    expect(takes_two_arguments(function), argument, f"a function of ({first}, context)", reconcile)
-    return cast(ReconcileFunction, function)
+def reconcile_function(reconcile: Reconcile) -> ReconcileFunction:
+    """Return the function to call for each key. Raises TypeError for a class, whose constructor would be called."""
+    expect(not inspect.isclass(reconcile), "reconcile", "an instance", reconcile)
+    return cast(ReconcileFunction, getattr(reconcile, "reconcile", reconcile))
 
 
 class KeyReconciler:

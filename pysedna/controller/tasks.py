@@ -15,6 +15,7 @@ from functools import partial
 from typing import Any
 
 from informers import Client, Object, ObjectKey
+from informers.arguments import checked
 from informers.errors import describe_exception
 from informers.objects.models import from_object
 from pysedna.controller.children.pause import is_paused
@@ -43,6 +44,7 @@ class TaskContext(Context):
     :param options: the other keywords of `Context`
     """
 
+    @checked
     def __init__(self, client: Client, *, enqueue: Callable[[], None] = lambda: None, **options: Any) -> None:
         super().__init__(client, **options)
         self._enqueue = enqueue

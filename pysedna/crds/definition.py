@@ -9,7 +9,7 @@ from typing import Any
 
 import msgspec
 
-from informers.arguments import as_list, expect
+from informers.arguments import checked
 from informers.objects.views import Json
 from informers.redaction import brief_repr
 from pysedna.crds.structural import PRESERVE, json_schema, to_structural, unobserved_status
@@ -30,6 +30,7 @@ _SCALE = (
 _SCHEMA_BYTES = 200_000
 
 
+@checked
 def crd(
     type_: type,
     api_version: str = "",
@@ -82,10 +83,6 @@ def crd(
     :raises ValueError: `api_version` or a name is invalid, a path does not lead to a suitable field, or one of
         `versions` is repeated or has another group, kind or scope
     """
-    expect(isinstance(type_, type), "type_", "a class, such as a CustomResource", type_)
-    for argument, value in (("columns", columns), ("wide_columns", wide_columns)):
-        expect(isinstance(value, Mapping | None), argument, 'a dict such as {"Size": ".spec.size"}', value)
-    short_names, categories = as_list(short_names, "short_names"), as_list(categories, "categories")
     described = json_schema(type_)
     schema = _root_schema(described, type_.__name__, namespaced)
     if max_name_length is not None:
@@ -128,7 +125,7 @@ def crd(
     }
     scope = "Namespaced" if namespaced else "Cluster"
     spec: Json = {"group": group, "names": names, "scope": scope, "versions": [served]}
-    for other in as_list(versions, "versions"):
+    for other in versions:
         _add_version(spec, _definition_of(other, shared))
     _shorten([version["schema"]["openAPIV3Schema"] for version in spec["versions"]])
     return {
@@ -139,6 +136,7 @@ def crd(
     }
 
 
+@checked
 def rule(expression: str, message: str) -> msgspec.Meta:
     """Return a rule for the annotated field, in CEL. The API server refuses other values with the message.
 

@@ -8,9 +8,9 @@ from functools import partial
 from itertools import chain
 
 from informers import ApiError, KindNotFoundError, Object
+from informers.arguments import expect
 from informers.objects.models import from_object, to_json
 from informers.objects.views import Json
-from pysedna.controller.arguments import expect
 from pysedna.controller.children import handover, jobs, marks, plan, retention, secrets
 from pysedna.controller.children.desired import Address, Desired, addresses, desired, references
 from pysedna.controller.children.marks import ChildId, Owner, Relation
@@ -126,9 +126,6 @@ class ChildSet:
 
     def _serialize(self, stages: Sequence[Iterable[Child]]) -> list[Given]:
         expect(stages, "children", "a list or a generator of objects", stages)
-        for stage in stages:
-            valid = isinstance(stage, Iterable) and not isinstance(stage, Mapping)
-            expect(valid, "children", "a list or a generator of objects, even for a single one", type(stage))
         return [[(child, self._to_json(child)) for child in stage] for stage in stages]
 
     def _declare(self, given: Sequence[Given]) -> list[list[Desired]]:

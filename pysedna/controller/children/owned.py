@@ -31,8 +31,7 @@ class OwnedKind(NamedTuple):
 
     def cached(self, key: ObjectKey) -> Object | None:
         """Return an object of this kind, if the cache has it."""
-        informer = self.cache.informer
-        return informer.lister.get(key) if informer.has_synced(key.namespace) else None
+        return self.cache.get(key) if self.cache.informer.has_synced(key.namespace) else None
 
 
 def check_owns(owns: Sequence[Owns]) -> list[Owns]:

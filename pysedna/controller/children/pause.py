@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
-from informers import Event, Object
-from informers.arguments import expect
+from informers import Event
+from informers.objects.models import ObjectLike, as_object
 from pysedna.controller.children.marks import PAUSED
 
 
-def is_paused(obj: Object) -> bool:
+def is_paused(obj: ObjectLike) -> bool:
     """Return whether an object has the annotation ``pysedna.io/paused``, with any value but "false".
 
     `Manager.reconciler` and `Manager.task` check this. A function of `Manager.controller` has to call it.
 
     :param obj: as a lister or a client returns it
     """
-    expect(isinstance(obj, Object), "obj", "an informers.Object", obj)
-    return str(obj.annotations.get(PAUSED, "false")).lower() != "false"
+    return str(as_object(obj).annotations.get(PAUSED, "false")).lower() != "false"
 
 
 def pause_changed(event: Event) -> bool:

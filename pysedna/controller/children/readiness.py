@@ -11,7 +11,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from informers.arguments import expect
+from informers.arguments import checked
+from informers.objects.models import ObjectLike, as_mapping
 
 Fields = Mapping[str, Any]
 
@@ -19,6 +20,7 @@ _NO_DEADLINE = 2**31 - 1  # with this progressDeadlineSeconds, a Deployment gets
 _MAX_QUOTE = 1024  # characters of another controller's message; it must fit into a condition of the owner
 
 
+@checked
 @dataclass(frozen=True, slots=True)
 class Readiness:
     """Whether an object can be used.
@@ -40,7 +42,7 @@ _READY = Readiness("Ready")
 _NOT_OBSERVED = Readiness("InProgress", "its controller has not seen the latest spec yet")
 
 
-def readiness(obj: Mapping[str, Any]) -> Readiness:
+def readiness(obj: ObjectLike) -> Readiness:
     """Return whether an object is ready, by the rules of kstatus. A field of the wrong type counts as absent.
 
     An object is in progress while it is being deleted, or while ``status.observedGeneration`` is out of date. Built-in
@@ -60,9 +62,9 @@ def readiness(obj: Mapping[str, Any]) -> Readiness:
     >>> readiness({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "status": {"phase": "Pending"}})
     Readiness(state='InProgress', message='it is not bound to a volume')
 
-    :param obj: an `informers.Object` or a dict, with apiVersion and kind, as the API server returns it
+    :param obj: an `informers.Object`, a model or a dict, with apiVersion and kind, as the API server returns it
     """
-    expect(isinstance(obj, Mapping), "obj", "an informers.Object or a dict, such as to_json(model)", obj)
+    obj = as_mapping(obj)
     if _text(_part(obj, "metadata"), "deletionTimestamp"):
         return _in_progress("it is being deleted")
     status = _part(obj, "status")

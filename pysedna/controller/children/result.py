@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import Any, Protocol, TypeAlias, TypeVar, overload
+from typing import Any, TypeAlias, TypeVar, overload
 
 from informers import Object
-from informers.objects.models import from_object, kind_of
-from pysedna.controller.arguments import expect
+from informers.arguments import expect
+from informers.objects.models import ObjectLike, from_object, kind_of
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.readiness import Readiness, readiness
 from pysedna.controller.children.retries import FailedWrite
@@ -19,12 +19,7 @@ from pysedna.controller.reconcile.watches import Owns
 T = TypeVar("T")
 
 
-class _Model(Protocol):
-    @property
-    def metadata(self) -> object: ...
-
-
-Child: TypeAlias = _Model | Mapping[str, Any]
+Child: TypeAlias = ObjectLike
 """An object for `Context.apply_children`: a model, or a dict with apiVersion and kind."""
 
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import logging
 import os
-import re
 import socket
 import threading
 import uuid
@@ -19,13 +18,15 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 import leaderelection
-from informers import ObjectKey
+from informers import KeyLike
+from informers.arguments import checked
+from informers.key import as_key
 from informers.record import EventRecorder
 from informers.record.correlator import EventType
 from leaderelection import NotLeading
+from leaderelection.lock import check_lease_key
 from leaderelection.metrics import ElectorMetricsProvider
 from leaderelection.shards import SHARDED
-from pysedna.controller.arguments import expect
 from pysedna.controller.errors import LeadershipLost
 from pysedna.controller.manager.runnables import RunnableGroup
 
@@ -38,6 +39,7 @@ _WORKER_TIMEOUT = 0.5
 _LOOKUP_TIMEOUT = 0.25  # to name the next leader; the process should exit soon
 
 
+@checked
 @dataclass(frozen=True, slots=True)
 class LeaderElection:
     """The leader election settings of a manager.
@@ -50,16 +52,13 @@ class LeaderElection:
         Controllers must not share memory between keys then. Replicas with and without it take turns on one Lease
     """
 
-    lock: ObjectKey | str
+    lock: KeyLike
     config: leaderelection.Config = field(default_factory=lambda: leaderelection.Config())
     identity: str | None = None
     sharded: bool = False
 
     def __post_init__(self) -> None:
-        valid = isinstance(self.lock, str | ObjectKey) and re.fullmatch(r"[^/]+/[^/]+", str(self.lock))
-        expect(valid, "lock", "an ObjectKey or 'namespace/name'", self.lock)
-        expect(isinstance(self.config, leaderelection.Config), "config", "a leaderelection.Config", self.config)
-        expect(isinstance(self.sharded, bool), "sharded", "True or False", self.sharded)
+        check_lease_key(as_key(self.lock), "lock")
 
 
 def new_identity() -> str:

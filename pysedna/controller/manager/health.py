@@ -22,6 +22,7 @@ from socketserver import ThreadingTCPServer
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
+from informers.arguments import checked
 from pysedna.controller.errors import AddressUnavailable
 from pysedna.controller.reconcile.metrics import CollectorRegistry, exposition
 from pysedna.serving.addresses import listen, parse_address
@@ -34,6 +35,7 @@ _TEXT = "text/plain; charset=utf-8"
 _LIMITS = Limits(connections=256, buffered_bytes=8 << 20, request_seconds=5.0, grace_seconds=0.3)
 
 
+@checked
 @dataclass(frozen=True, slots=True)
 class Response:
     """An HTTP response."""

@@ -10,22 +10,23 @@ import inspect
 import logging
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import lru_cache, partial
 from queue import Empty, SimpleQueue
-from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Annotated, Any, TypedDict, TypeVar, Unpack, overload
 
-from informers import Event, Object, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory
+from informers import Client, Event, Object, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory
+from informers.arguments import checked
 from informers.cache.wait_for_sync import by_reason
 from informers.key import as_key
 from informers.metrics import PrometheusEventMetrics, PrometheusInformerMetrics
+from informers.names import Namespaces, as_namespace, as_namespaces
 from informers.objects.models import Kind, kind_of
 from informers.record import EventBroadcaster, EventRecord, EventRecorder
 from leaderelection import NotLeading
 from leaderelection.metrics import PrometheusElectorMetrics
-from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
 from pysedna.controller.children.marks import Adopt
 from pysedna.controller.children.owned import check_owns
 from pysedna.controller.context import Context
@@ -66,12 +67,12 @@ from pysedna.controller.webhooks.conversion import Conversion, check_addition
 from pysedna.controller.webhooks.request import AdmissionRequest, Operation
 from pysedna.controller.webhooks.webhook import FailurePolicy, Webhook
 from workqueue import Clock, MonotonicClock, RateLimiter, WorkQueue
+from workqueue.arguments import Rule, rule_for
 from workqueue.clock import Deadline, validate_delay
 from workqueue.fork import after_fork
 from workqueue.metrics import PrometheusQueueMetrics
 
 if TYPE_CHECKING:
-    from informers import Client
     from leaderelection import Assignment, Leadership
 
 T = TypeVar("T")
@@ -83,6 +84,7 @@ _ASYNC_WORKERS = 16
 _EXTRA_SECONDS = 2.0  # for the caches and the election to stop, beyond the graceful time
 _FLUSH_SECONDS = 5.0
 _LAST_EVENT_SECONDS = 0.25  # to record that the lease was lost
+_LIFESPAN = Rule("a function of (manager) with @contextmanager or @asynccontextmanager", rule_for(Lifespan).accepts)
 
 
 class WorkerOptions(TypedDict, total=False):
@@ -146,12 +148,13 @@ class Manager:
     :raises ValueError: `resync` is negative
     """
 
+    @checked
     def __init__(
         self,
         client: Client,
         *,
         name: str,
-        namespaces: Sequence[str] | None = None,
+        namespaces: Namespaces = None,
         leader_election: LeaderElection | None = None,
         http: str | None = "127.0.0.1:0",
         graceful_timeout: float = 30.0,
@@ -160,19 +163,14 @@ class Manager:
         reflector_config: ReflectorConfig | None = None,
         clock: Clock | None = None,
     ) -> None:
-        expect(hasattr(client, "resource"), "client", "an informers.Client", client)
-        valid = leader_election is None or isinstance(leader_election, LeaderElection)
-        expect(valid, "leader_election", "a LeaderElection or None", leader_election)
-        expect(http is None or isinstance(http, str), "http", "'host:port' or None", http)
-        expect(isinstance(graceful_timeout, int | float), "graceful_timeout", "a number of seconds", graceful_timeout)
         validate_delay(resync, "resync")
         self.client = client
         self.name = name
         self.registry = registry if registry is not None else CollectorRegistry()
-        self.namespaces = namespaces
+        self.namespaces = as_namespaces(namespaces, "namespaces")
         self.informers = SharedInformerFactory(
             client,
-            namespace=namespaces,
+            namespace=self.namespaces,
             metrics=PrometheusInformerMetrics(registry=self.registry),
             reflector_config=reflector_config,
         )
@@ -269,6 +267,7 @@ class Manager:
         finalize: Callable[[dict[str, Any], Context], ReconcileResult] | None = None,
         **options: Unpack[ReconcilerOptions],
     ) -> Controller: ...
+    @checked
     def reconciler(
         self,
         kind: Kind,
@@ -324,15 +323,22 @@ class Manager:
         :raises ValueError: `name` is not a label value, or `owns` has a kind twice
         """
         own, owned = _own_watch(kind, predicates, cache), check_owns(_as_owns(owns))
-        function = reconcile_function(reconcile, "reconcile", "object")
-        cleanup = finalize and reconcile_function(finalize, "finalize", "object")
         name = name or default_name(kind, self.name)
-        options["workers"] = _workers(options.get("workers"), function)
-        paused = while_paused and reconcile_function(while_paused, "while_paused", "object")
+        options["workers"] = _workers(options.get("workers"), reconcile)
         spec = ReconcilerSpec(
-            name, kind, function, cleanup, owned, adopt, former_finalizers, report_status, forget, paused, manages
+            name,
+            kind,
+            reconcile,
+            finalize,
+            owned,
+            adopt,
+            former_finalizers,
+            report_status,
+            forget,
+            while_paused,
+            manages,
         )
-        with self._adding(name, watches, options):
+        with self._adding(name, options):
             handler = ObjectReconciler(spec, own, cache_of=self._cache, clock=self._clock, verdicts=self._verdicts)
             controller = self._add_controller(name, handler, [*handler.watches, *watches], owned, options)
             handler.attach(controller)
@@ -343,6 +349,7 @@ class Manager:
         self._permits.append(partial(spec.permits, own))
         return controller
 
+    @checked
     def controller(
         self,
         name: str,
@@ -379,7 +386,7 @@ class Manager:
         function = reconcile_function(reconcile)
         options["workers"] = _workers(options.get("workers"), function)
         own, owned = _own_watch(kind, predicates, cache), _as_owns(owns)
-        with self._adding(name, watches, options):
+        with self._adding(name, options):
             sources = [own, *(self._watch_children(child, kind) for child in owned), *watches]
             handler = KeyReconciler(function)
             return self._add_controller(name, handler, sources, owned, options)
@@ -396,8 +403,13 @@ class Manager:
         *,
         cache: CacheOptions | None = None,
     ) -> None: ...
+    @checked
     def task(
-        self, kind: Kind, function: Callable[[Any, TaskContext], object], *, cache: CacheOptions | None = None
+        self,
+        kind: Kind,
+        function: Callable[[Any, TaskContext], object | Awaitable[object]],
+        *,
+        cache: CacheOptions | None = None,
     ) -> None:
         """Keep ``function(obj, context)`` running for each object, on one replica, like a daemon of kopf.
 
@@ -415,7 +427,7 @@ class Manager:
         :raises DuplicateName: the kind already has a task with a function of this name
         :raises ManagerStopped: the manager is stopping or has stopped
         """
-        own, work = _own_watch(kind, (), cache), reconcile_function(function, "function", "object")
+        own = _own_watch(kind, (), cache)
         named = function.func if isinstance(function, partial) else function
         name = f"{default_name(kind, self.name)}/{getattr(named, '__name__', type(named).__name__)}"
 
@@ -426,12 +438,13 @@ class Manager:
                 if controller.kind == kind_of(kind) and not is_task and controller.cache.has(key):
                     controller.enqueue(key)
 
-        with self._adding(name, (), {}):
-            tasks = ObjectTasks(name, work, self._cache(own), self._runtime, reconcile)
+        with self._adding(name, {}):
+            tasks = ObjectTasks(name, function, self._cache(own), self._runtime, reconcile)
             tasks.enqueue = self._add_controller(name, tasks, [own], [], {}).enqueue
             self._group({}).add(tasks)
 
-    def lifespan(self, function: Lifespan[Any]) -> None:
+    @checked
+    def lifespan(self, function: Annotated[Lifespan[Any], _LIFESPAN]) -> None:
         """Add something to start up and clean up, such as a pool of connections, like the lifespan of Starlette.
 
         `run` enters the lifespans in order on every replica, before anything else starts, and leaves them last. After
@@ -444,9 +457,6 @@ class Manager:
         :raises ManagerStopped: the manager has been started
         :raises TypeError: it is a generator or coroutine function without a decorator of `contextlib`
         """
-        bare = (inspect.isgeneratorfunction, inspect.isasyncgenfunction, inspect.iscoroutinefunction)
-        valid = callable(function) and not any(test(function) for test in bare)
-        expect(valid, "lifespan", "a function with @contextmanager or @asynccontextmanager", function)
         with self._lock:
             if self._begun:
                 raise ManagerStopped(f"cannot add a lifespan: manager {self.name!r} has been started")
@@ -463,9 +473,8 @@ class Manager:
         return value_of(self._runtime.values, lifespan)
 
     @contextmanager
-    def _adding(self, name: str, watches: Sequence[Watch], options: WorkerOptions) -> Iterator[None]:
+    def _adding(self, name: str, options: WorkerOptions) -> Iterator[None]:
         """Raise unless a controller of this name can be added. The block adds it, and it is started afterwards."""
-        expect(is_collection(watches, lambda watch: isinstance(watch, Watch)), "watches", "a list of Watch", watches)
         group = self._group(options)
         if group.stop.is_set():
             raise ManagerStopped(f"cannot add controller {name!r}: manager {self.name!r} is stopping")
@@ -535,6 +544,7 @@ class Manager:
         operations: Sequence[Operation] = ("CREATE", "UPDATE"),
         failure_policy: FailurePolicy = "Fail",
     ) -> None: ...
+    @checked
     def webhook(
         self,
         kind: Kind,
@@ -559,7 +569,7 @@ class Manager:
         :param failure_policy: whether writes fail ("Fail") or pass ("Ignore") while no replica can be reached
         :raises DuplicateName: the kind already has such a function
         :raises TypeError: there is no function, or one is `async` or does not take two arguments
-        :raises ValueError: an operation or the policy is unknown, or `default` is combined with "DELETE"
+        :raises ValueError: `operations` is empty, or `default` is combined with "DELETE"
         """
         functions = [(function, mutating) for function, mutating in ((default, True), (validate, False)) if function]
         if not functions:
@@ -574,6 +584,7 @@ class Manager:
         """Return the webhooks declared so far, one per function."""
         return [*self._webhooks.values()]
 
+    @checked
     def permit(
         self,
         kind: Kind | object,
@@ -600,10 +611,11 @@ class Manager:
             all. Ignored for a cluster-scoped kind
         :raises ValueError: a kind has no verb or an unknown one, or a role or binding is invalid
         """
-        expect(isinstance(namespace, str | None), "namespace", "a name or None", namespace)
+        as_namespace(namespace)
         permit = declared_permit(kind, verbs, namespace, subresource, names)
         self._permits.append(lambda resources: [permit])
 
+    @checked
     def permissions(self, crds: Iterable[Definition] = ()) -> list[Permission]:
         """Return what the controllers, leader election and `permit` need, sorted. Sends no request.
 
@@ -616,6 +628,7 @@ class Manager:
         permits = [permit for declared in self._permits for permit in declared(resources)]
         return without_redundant(each for permit in permits for each in permit.permissions(resources, self.namespaces))
 
+    @checked
     def conversion(self, hub: type[T], spoke: type[S], *, to_hub: Callable[[S], T], from_hub: Callable[[T], S]) -> None:
         """Declare how objects convert between two versions of a kind. `pysedna run` serves the conversion webhook.
 
@@ -642,6 +655,7 @@ class Manager:
         """Return the conversions declared so far."""
         return [*self._conversions]
 
+    @checked
     def recorder(self, component: str) -> EventRecorder:
         """Return a recorder of Kubernetes events. They are written while the manager runs.
 
@@ -649,6 +663,7 @@ class Manager:
         """
         return self._events.recorder(component)
 
+    @checked
     def add(self, runnable: Runnable, *, needs_leadership: bool = True, needs_caches: bool = True) -> None:
         """Add a background task that starts when all caches have synced, and stops with the manager.
 
@@ -658,39 +673,37 @@ class Manager:
             `SharedInformer.is_current` then: a cache of a new leader may be older than its election
         :raises ManagerStopped: the manager is stopping or has stopped
         """
-        valid = callable(getattr(runnable, "run", None)) and not isinstance(runnable, type)
-        expect(valid, "runnable", "an object with a method run(stop)", runnable)
         group = self._leaders if needs_leadership else self._others
         # Runnables do not declare which caches they read, so they wait for all.
         group.add(WhenCurrent(runnable, self._required_informers) if needs_caches else runnable)
 
+    @checked
     def add_health_check(self, name: str, check: Check) -> None:
         """Add a check to /healthz, the endpoint for a liveness probe.
 
         :param name: also serves it as /healthz/<name>; replaces a check of the same name
         :param check: fails by raising; called on an HTTP thread, and must not block for long
         """
-        expect(callable(check), "check", "a function", check)
         self._checks["healthz"] = {**self._checks["healthz"], name: check}
 
+    @checked
     def add_ready_check(self, name: str, check: Check) -> None:
         """Add a check to /readyz, the endpoint for a readiness probe.
 
         :param name: also serves it as /readyz/<name>; replaces a check of the same name
         :param check: fails by raising; called on an HTTP thread, and must not block for long
         """
-        expect(callable(check), "check", "a function", check)
         self._checks["readyz"] = {**self._checks["readyz"], name: check}
 
+    @checked
     def add_page(self, path: str, page: Page) -> None:
         """Serve `page` under `path`, beside /healthz, on every replica and from before the caches have synced.
 
         :param path: begins with a slash
         :param page: takes the headers of a GET request and returns the response; called on an HTTP thread
         """
-        valid = isinstance(path, str) and path.startswith("/")
-        expect(valid, "path", "a path that begins with /", path)
-        expect(callable(page), "page", "a function", page)
+        if not path.startswith("/"):
+            raise ValueError(f"path: expected a path that begins with /, got {path!r}")
         self._pages[path] = page
 
     def controllers(self) -> list[Controller]:
@@ -731,6 +744,7 @@ class Manager:
             raise NotLeading(f"manager {self.name!r} runs without leader election")
         return self._campaign.leadership
 
+    @checked
     def run(self, stop: threading.Event | None = None) -> None:
         """Start everything, run until `stop` is set, then stop everything. Blocks; call it only once.
 
@@ -950,7 +964,6 @@ def runtime_of(manager: Manager) -> Runtime:
 
 def use_stand_ins(manager: Manager, stand_ins: Values | None) -> None:
     """Let lifespans have these values instead of running. For tests. Raises ValueError for one that was not added."""
-    expect(isinstance(stand_ins, Mapping | None), "lifespans", "a dict of lifespans and their values", stand_ins)
     for lifespan, value in (stand_ins or {}).items():
         if lifespan not in manager._runtime.lifespans:
             raise ValueError(f"lifespans: setup does not pass {lifespan!r} to manager.lifespan")
@@ -964,15 +977,11 @@ def _workers(given: int | None, function: object) -> int:
 
 
 def _own_watch(kind: Kind, predicates: Sequence[Predicate], cache: CacheOptions | None) -> Watch:
-    expect(is_kind(kind), "kind", KIND, kind)
-    expect(isinstance(cache, CacheOptions | None), "cache", "CacheOptions or None", cache)
     cache = cache or CacheOptions()
     return Watch(kind, own_key, predicates, **cache.keywords())
 
 
 def _as_owns(owns: Sequence[Kind | Owns]) -> list[Owns]:
-    valid = is_collection(owns, lambda child: isinstance(child, Owns) or is_kind(child))
-    expect(valid, "owns", "a list of model classes, pairs (api_version, kind) or Owns", owns)
     return [child if isinstance(child, Owns) else Owns(child) for child in owns]
 
 

@@ -13,11 +13,12 @@ from dataclasses import replace
 
 from cachetools import TTLCache
 
-from informers import FieldSelector, Object, ObjectKey
+from informers import FieldSelector, InvalidNameError, Object, ObjectKey, ScopeError
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.owned import OwnedKinds
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.writer import Engine
+from pysedna.controller.errors import TerminalError
 from pysedna.controller.operator import status
 from pysedna.controller.operator.object_events import ObjectEvents
 from pysedna.controller.operator.record import Record
@@ -144,7 +145,11 @@ class ObjectReconciler:
     def _read(self, key: ObjectKey, attempt: Attempt) -> Object | None:
         """Return the object. One that is not managed counts as gone, unless we still have to clean up after it."""
         cache = self._cache
-        obj = self._if_ours(cache.informer.lister.get(key))
+        try:
+            cached = cache.informer.lister.get(key)
+        except (InvalidNameError, ScopeError) as error:
+            raise TerminalError(f"no {cache.kind.kind} can have the key {str(key)!r}: {error}") from None
+        obj = self._if_ours(cached)
         # The function expects the whole object. And unlike a deletion, an opt-out may have been undone since.
         has_opted_out = obj is not None and obj.deletion_timestamp is None and self.spec.is_finalizing(obj)
         if has_opted_out or (obj is not None and cache.options.is_partial):

@@ -9,9 +9,9 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from informers import AlreadyExistsError, Client, ConflictError, ForbiddenError, InformersError, Object, Resource
+from informers.arguments import expect
 from informers.errors import RequestError, describe_exception
 from leaderelection import NotLeading
-from pysedna.controller.arguments import expect
 from pysedna.controller.children import causes
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.marks import ChildId

@@ -10,8 +10,8 @@ from functools import cached_property
 from typing import Any
 
 from informers import Object, ObjectKey
+from informers.arguments import expect
 from informers.objects.models import Kind, kind_of
-from pysedna.controller.arguments import expect, expect_names
 from pysedna.controller.children import causes
 from pysedna.controller.children.jobs import JOB
 from pysedna.controller.children.marks import Adopt, finalizer_of
@@ -58,10 +58,6 @@ class ReconcilerSpec:
             raise ValueError(
                 f"name must be a label value (at most 63 letters, digits, '-', '_' or '.'), not {self.name!r}"
             )
-        expect(self.adopt in (True, False, "controlled"), "adopt", 'True, False or "controlled"', self.adopt)
-        expect(self.forget is None or callable(self.forget), "forget", "a function", self.forget)
-        expect(self.manages is None or callable(self.manages), "manages", "a function", self.manages)
-        expect_names(self.former_finalizers, "former_finalizers")
 
     @cached_property
     def reports_status(self) -> bool:

@@ -12,8 +12,9 @@ from itertools import product
 from typing import Any
 
 from informers import FieldSelector, ObjectKey
-from informers.objects.models import Kind
-from pysedna.controller.arguments import KIND, expect, expect_names, is_kind
+from informers.arguments import checked
+from informers.names import Namespaces
+from informers.objects.models import KIND, Kind
 from pysedna.controller.rbac.permission import VERBS, Permission
 from pysedna.controller.rbac.resources import Resources
 from pysedna.controller.rbac.roles import RolePermit, role_permit
@@ -23,9 +24,8 @@ _EVENT = ("v1", "Event")
 _LEASE = ("coordination.k8s.io/v1", "Lease")
 _RECORD = ("create", "patch")  # a repeated event is counted in the first one
 
-Namespaces = Sequence[str] | None
 
-
+@checked
 @dataclass(frozen=True, slots=True)
 class Permit:
     """Verbs on a kind whose resource name and scope are not known yet. `namespaces` is as in `CacheOptions`."""
@@ -37,9 +37,8 @@ class Permit:
     names: Sequence[str] = ()
 
     def __post_init__(self) -> None:
-        expect(is_kind(self.kind), "kind", KIND, self.kind)
-        expect(isinstance(self.subresource, str), "subresource", 'a name such as "status"', self.subresource)
-        expect_names(self.names, "names")
+        if "" in self.names:  # in a Permission, an empty name stands for all objects
+            raise ValueError(f"names: expected no empty string, got {self.names!r}")
         if not self.verbs or any(verb not in VERBS for verb in self.verbs):
             raise ValueError(f"verbs: expected one or more of {', '.join(VERBS)}; got {self.verbs!r}")
 
@@ -59,7 +58,7 @@ def declared_permit(
     target: Any, verbs: Sequence[str], namespace: str | None, subresource: str, names: Sequence[str]
 ) -> Permit | RolePermit:
     """Return the permit for the arguments of `Manager.permit`. `target` is a kind, a role or a binding."""
-    if verbs or subresource or names or is_kind(target):
+    if verbs or subresource or names or KIND.accepts(target):
         return Permit(target, verbs, namespace, subresource, names)
     return role_permit(target, namespace)
 

@@ -8,8 +8,10 @@ from dataclasses import dataclass
 from itertools import product
 from typing import Any
 
-from informers import ObjectKey
+from informers import KeyLike
+from informers.arguments import checked
 from informers.key import as_key
+from informers.names import check_namespace
 from informers.objects.views import Json
 
 VERBS = (
@@ -102,7 +104,8 @@ def policy_rules(permissions: Iterable[Permission]) -> dict[str, list[Json]]:
     return rules
 
 
-def rbac_manifests(permissions: Iterable[Permission], service_account: ObjectKey | str) -> list[dict[str, Any]]:
+@checked
+def rbac_manifests(permissions: Iterable[Permission], service_account: KeyLike) -> list[dict[str, Any]]:
     """Return a ServiceAccount, and the roles and bindings that grant it exactly these permissions.
 
     Each namespace that a permission names gets a Role. There is a ClusterRole only if a permission has no namespace.
@@ -120,6 +123,7 @@ def rbac_manifests(permissions: Iterable[Permission], service_account: ObjectKey
     key = as_key(service_account)
     if not key.namespace:
         raise ValueError(f"service_account: expected 'namespace/name', got {str(key)!r}")
+    check_namespace(key.namespace, "namespace of service_account")
     account = {"name": key.name, "namespace": key.namespace}
     manifests: list[Json] = [{"apiVersion": "v1", "kind": "ServiceAccount", "metadata": account}]
     for namespace, rules in policy_rules(permissions).items():

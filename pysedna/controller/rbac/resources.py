@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from informers import GroupVersionKind, ResourceInfo
-from informers.objects.models import Kind, kind_of
-from pysedna.controller.arguments import expect
+from informers.arguments import expect
+from informers.objects.models import Kind, ObjectLike, as_mapping, kind_of
 from pysedna.kinds import TRAITS, plural_of
 
-Definition = Mapping[str, Any] | ResourceInfo
+Definition = ObjectLike | ResourceInfo
 
 _CLUSTER_SCOPED = {
     *((GroupVersionKind(*kind).group, kind[1]) for kind, traits in TRAITS.items() if "cluster" in traits),
@@ -49,7 +49,7 @@ class Resources:
 def _without_status(definition: Definition) -> list[tuple[str, str]]:
     if isinstance(definition, ResourceInfo):
         return [] if "status" in definition.subresources else [(definition.api_version, definition.kind)]
-    spec = definition["spec"]
+    spec = _spec(definition)
     versions = [version for version in spec.get("versions", ()) if "status" not in (version.get("subresources") or {})]
     return [(f"{spec['group']}/{version['name']}", spec["names"]["kind"]) for version in versions]
 
@@ -58,8 +58,12 @@ def _entry(definition: Definition) -> tuple[tuple[str, str], GroupResource]:
     if isinstance(definition, ResourceInfo):
         group = definition.group
         return (group, definition.kind), GroupResource(group, definition.plural, definition.namespaced)
-    valid = isinstance(definition, Mapping) and definition.get("kind") == "CustomResourceDefinition"
-    expect(valid, "crds", "a list of CustomResourceDefinitions", definition)
-    spec = definition["spec"]
+    spec = _spec(definition)
     group, names = spec["group"], spec["names"]
     return (group, names["kind"]), GroupResource(group, names["plural"], spec["scope"] == "Namespaced")
+
+
+def _spec(definition: ObjectLike) -> Any:
+    fields = as_mapping(definition)
+    expect(fields.get("kind") == "CustomResourceDefinition", "crds", "a list of CustomResourceDefinitions", definition)
+    return fields["spec"]

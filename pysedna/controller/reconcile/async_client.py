@@ -11,7 +11,7 @@ from functools import wraps
 from types import FrameType
 from typing import Any, Generic, ParamSpec, TypeVar, overload
 
-from informers import Client, ObjectKey, Resource, Timeout
+from informers import Client, KeyLike, Resource, Timeout
 from informers.objects.models import Kind, ModelT
 
 P = ParamSpec("P")
@@ -76,7 +76,7 @@ class AsyncResource(Generic[ModelT]):
         self._wait_until = on_thread(resource.wait_until)
 
     async def wait_until(
-        self, key: ObjectKey | str, predicate: Callable[[ModelT | None], bool], timeout: float | None = None
+        self, key: KeyLike, predicate: Callable[[ModelT | None], bool], timeout: float | None = None
     ) -> ModelT | None:
         """Wait until an object reaches a state, and return that state; see `informers.Resource.wait_until`.
 

@@ -12,9 +12,19 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from informers import FieldSelector, GroupVersionKind, LabelSelector, NotFoundError, Object, ObjectKey, SharedInformer
-from informers.arguments import check_namespace
+from informers import (
+    FieldSelector,
+    GroupVersionKind,
+    InvalidNameError,
+    LabelSelector,
+    NotFoundError,
+    Object,
+    ObjectKey,
+    ScopeError,
+    SharedInformer,
+)
 from informers.cache.failure import FailureKind
+from informers.names import as_namespace
 from informers.objects.selectors import Labels
 from informers.rest.request import check_key
 from pysedna.controller.reconcile.seen_secrets import SeenSecrets
@@ -60,7 +70,14 @@ class Cache:
 
     def has(self, key: ObjectKey) -> bool:
         """Whether the object is cached right now. Unlike a read in a reconcile, it does not wait for a sync."""
-        return contextvars.Context().run(lambda: key in self.informer.lister)
+        return contextvars.Context().run(self.get, key) is not None
+
+    def get(self, key: ObjectKey) -> Object | None:
+        """Return the cached object. A queue may hold any key, so one that no such object can have is no error here."""
+        try:
+            return self.informer.lister.get(key)
+        except (InvalidNameError, ScopeError):
+            return None
 
     def covers(self, key: ObjectKey) -> bool:
         """Whether `key` is in one of the namespaces of the cache, or is cluster-scoped."""
@@ -129,8 +146,7 @@ class CachedReader:
 
     def list(self, kind: GroupVersionKind, namespace: str | None, selector: Labels) -> Sequence[Object]:
         """Return all objects of the namespace that match."""
-        check_namespace(namespace)
-        namespace = namespace or None
+        namespace = as_namespace(namespace)
         selector = LabelSelector.of(selector)
         if kind not in self._written:
             for cache in self._with_content(kind):

@@ -35,14 +35,15 @@ from informers import (
     SharedInformer,
     Timeout,
 )
+from informers.arguments import checked
 from informers.cache.shared_informer import on_unsynced_read
 from informers.errors import describe_exception
+from informers.key import KeyLike, as_key
 from informers.objects.models import kind_of
 from informers.record import EventRecorder
 from informers.redaction import redact, redact_record
 from informers.tracing import configured_tracer
 from leaderelection import NotLeading, bucket_of
-from pysedna.controller.arguments import expect
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
 from pysedna.controller.reconcile.attempt import Attempt, Gate, ReconcileLog
 from pysedna.controller.reconcile.caches import Cache
@@ -147,10 +148,7 @@ class Controller:
         needs_leadership: bool = True,
         is_ours: KeyFilter = lambda key: True,
     ) -> None:
-        expect(isinstance(workers, int), "workers", "a whole number", workers)
         validate_delay(min_interval, "min_interval")
-        expect(timeout is None or isinstance(timeout, int | float), "timeout", "a number of seconds or None", timeout)
-        expect(event_delay is None or callable(event_delay), "event_delay", "a function or None", event_delay)
         if workers < 1:
             raise ValueError(f"workers must be at least 1, not {workers}")
         if timeout is not None and timeout <= 0:
@@ -197,14 +195,15 @@ class Controller:
         """API version and kind of the objects that it reconciles."""
         return self.cache.kind
 
-    def enqueue(self, key: ObjectKey, *, after: float = 0.0, priority: int | None = None) -> None:
+    @checked
+    def enqueue(self, key: KeyLike, *, after: float = 0.0, priority: int | None = None) -> None:
         """Queue a key, for example after an event outside the cluster. Thread-safe; never blocks.
 
         :param key: the object to reconcile. A sharded manager drops a key that belongs to another replica
         :param after: seconds to wait first
         :param priority: higher ones come first; changes have 0, unchanged objects `LOW_PRIORITY`
         """
-        expect(isinstance(key, ObjectKey), "key", "an ObjectKey", key)
+        key = as_key(key)
         _log.debug("%s %s: queued by enqueue(), due in %g s", self.name, key, after)
         self.queue.add_after(key, validate_seconds(after, "after"), priority=priority)
 

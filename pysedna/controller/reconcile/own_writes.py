@@ -96,7 +96,7 @@ def _wait_for(cache: Cache, target: ObjectKey, stored: Object | None, uid: str) 
     informer = cache.informer
     is_listed = partial(informer.has_listed_since, time.monotonic(), target.namespace)
     if stored is None:
-        cached = informer.lister.get(target) if informer.has_synced(target.namespace) else None
+        cached = cache.get(target) if informer.has_synced(target.namespace) else None
         gone = uid or (cached.uid if cached is not None else "")
         return _until(is_listed, partial(informer.wait_for_deletion, target, gone)) if gone else None
     if not is_number(stored.resource_version):

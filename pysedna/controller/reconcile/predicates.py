@@ -11,16 +11,11 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from informers import Event, LabelSelector, Object, ObjectKey
-from informers.objects.models import Kind, kind_of
+from informers.arguments import checked
+from informers.objects.models import Kind, ObjectLike, as_object, kind_of
 from informers.objects.selectors import Labels
-from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
 
 Predicate = Callable[[Event], bool]
-
-
-def check_predicates(predicates: object, expected: str = "a list of functions") -> None:
-    """Raise TypeError unless `predicates` is a collection of functions."""
-    expect(is_collection(predicates, callable), "predicates", expected, predicates)
 
 
 def _changed(event: Event, read: Callable[[Object], Any]) -> bool:
@@ -40,6 +35,7 @@ def generation_changed(event: Event) -> bool:
     return _changed(event, lambda obj: (obj.uid, obj.generation))
 
 
+@checked
 def field_changed(path: str) -> Predicate:
     """Drop updates that do not change a field. A missing field counts as null.
 
@@ -48,8 +44,9 @@ def field_changed(path: str) -> Predicate:
 
     :param path: names joined by dots, such as "status.phase"
     """
-    expect(isinstance(path, str) and all(path.split(".")), "path", 'names joined by dots, such as "spec.size"', path)
     names = path.split(".")
+    if not all(names):
+        raise ValueError(f'path: expected names joined by dots, such as "spec.size", got {path!r}')
 
     def read(obj: Object) -> Any:
         value: Any = obj
@@ -79,46 +76,47 @@ def owned_by(kind: Kind) -> Predicate:
     return lambda event: any(to_owners(obj) for obj in (event.old, event.new) if obj is not None)
 
 
+@checked
 def any_of(*predicates: Predicate) -> Predicate:
     """Pass events that at least one of the predicates passes; without predicates, none.
 
     :param predicates: called in order, until the result is certain
     """
-    check_predicates(predicates, "one function per argument")
     return lambda event: any(predicate(event) for predicate in predicates)
 
 
+@checked
 def all_of(*predicates: Predicate) -> Predicate:
     """Pass events that all of the predicates pass; without predicates, all.
 
     :param predicates: called in order, until the result is certain
     """
-    check_predicates(predicates, "one function per argument")
     return lambda event: all(predicate(event) for predicate in predicates)
 
 
+@checked
 def negate(predicate: Predicate) -> Predicate:
     """Pass events that the predicate drops.
 
     :param predicate: inverted for all events, including additions and deletions
     """
-    expect(callable(predicate), "predicate", "a function", predicate)
     return lambda event: not predicate(event)
 
 
+@checked
 def owners(
     kind: Kind, *, cluster_scoped: bool = False, controller_only: bool = True
-) -> Callable[[Object], Iterable[ObjectKey]]:
+) -> Callable[[ObjectLike], Iterable[ObjectKey]]:
     """Return a mapping for `Watch` from an object to its owners, like controller-runtime's ``EnqueueRequestForOwner``.
 
     :param kind: the model class or (api_version, kind) of the owner; the version is ignored
     :param cluster_scoped: the owner has no namespace
     :param controller_only: ignore owners that are not the object's controller
     """
-    expect(is_kind(kind), "kind", KIND, kind)
     wanted = kind_of(kind).group, kind_of(kind).kind
 
-    def map_to_owners(obj: Object) -> list[ObjectKey]:
+    def map_to_owners(obj: ObjectLike) -> list[ObjectKey]:
+        obj = as_object(obj)
         namespace = "" if cluster_scoped else obj.namespace
         return [
             ObjectKey(namespace, reference.name)

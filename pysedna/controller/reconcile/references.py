@@ -9,8 +9,8 @@ from typing import Any
 import msgspec
 
 from informers import Object, ObjectKey, SharedInformer
+from informers.arguments import checked, expect
 from informers.objects.models import from_object
-from pysedna.controller.arguments import expect
 
 Name = str | ObjectKey | None
 Names = Callable[[Any], Name | Iterable[Name]]
@@ -39,6 +39,7 @@ class NamedBy:
         return _keys(self.field(from_object(obj, model)), (), obj.namespace)
 
 
+@checked
 def named_by(field: str | Names, *, via: object = None) -> NamedBy:
     """Return a mapping for `Watch` from an object to those of the controller's kind that name it.
 
@@ -57,8 +58,8 @@ def named_by(field: str | Names, *, via: object = None) -> NamedBy:
         ``namespace``. Or a fast function of the reconciled object that returns a name, an `ObjectKey`, several, or None
     :param via: another `Watch` of the controller, for a reference over two steps. `field` is then one of its objects
     """
-    valid = all(field.removeprefix(".").split(".")) and "[" not in field if isinstance(field, str) else callable(field)
-    expect(valid, "field", 'a path without brackets such as "spec.secretName", or a function', field)
+    if isinstance(field, str) and ("[" in field or not all(field.removeprefix(".").split("."))):
+        raise ValueError(f'field: expected a path without brackets such as "spec.secretName", got {field!r}')
     expect(via is None or hasattr(via, "map"), "via", "a Watch", via)
     return NamedBy(field, via)
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import enum
 from dataclasses import dataclass
 
+from informers.arguments import checked
 from leaderelection import NotLeading
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
 from workqueue.clock import validate_delay
@@ -24,6 +25,7 @@ PROGRAMMING_ERRORS = (
 )
 
 
+@checked
 @dataclass(frozen=True, slots=True)
 class Result:
     """What happens after a successful reconcile, like controller-runtime's ``reconcile.Result``.

@@ -11,19 +11,23 @@ from dataclasses import KW_ONLY, dataclass, replace
 from typing import Any, cast
 
 from informers import Event, EventType, FieldSelector, LabelSelector, Object, ObjectKey, Reason
+from informers.arguments import checked, expect
+from informers.key import KeyLike, as_key
+from informers.names import Namespaces, as_namespaces
 from informers.objects.models import Kind, kind_of
 from informers.objects.selectors import Fields, Labels
-from pysedna.controller.arguments import KIND, expect, is_collection, is_kind
-from pysedna.controller.reconcile.predicates import Predicate, check_predicates
+from pysedna.controller.reconcile.predicates import Predicate
 from pysedna.controller.reconcile.references import NamedBy
+from workqueue.arguments import not_coroutine
 
 ALL_NAMESPACES = ""  # as metav1.NamespaceAll
 LOW_PRIORITY = -100
 _BULK_PRIORITY = -50  # after single changes, but before the objects that have probably not changed
 _FEW_KEYS = 10  # an event that maps to more keys is bulk work
-Map = Callable[[Object], Iterable[ObjectKey]]
+Map = Callable[[Object], Iterable[KeyLike]]
 
 
+@checked
 @dataclass(frozen=True, kw_only=True)
 class CacheOptions:
     """Which objects of a kind a controller caches, and how much of each, like controller-runtime's ``cache.ByObject``.
@@ -41,7 +45,7 @@ class CacheOptions:
 
     labels: Labels = None
     fields: Fields = None
-    namespaces: Sequence[str] | None = None
+    namespaces: Namespaces = None
     metadata_only: bool = False
     managed_fields: bool = False
     transform: Callable[[Object], Object] | None = None
@@ -50,7 +54,7 @@ class CacheOptions:
     def __post_init__(self) -> None:
         object.__setattr__(self, "labels", str(LabelSelector.of(self.labels, "labels")) or None)
         FieldSelector.of(self.fields, "fields")
-        expect(self.transform is None or callable(self.transform), "transform", "a function", self.transform)
+        as_namespaces(self.namespaces, "namespaces")
 
     @property
     def is_partial(self) -> bool:
@@ -62,6 +66,7 @@ class CacheOptions:
         return {name: getattr(self, name) for name in CacheOptions.__dataclass_fields__}
 
 
+@checked
 @dataclass(frozen=True)
 class Owns(CacheOptions):
     """A kind of children, with the keywords of `CacheOptions`. An entry for ``owns=``.
@@ -98,15 +103,13 @@ class Owns(CacheOptions):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        expect(self.ready is None or callable(self.ready), "ready", "a function", self.ready)
         if self.replace and not self.update:
             raise ValueError("replace=True has no effect with update=False: such a child is never changed")
         if self.keep and (self.prune or self.replace):
             raise ValueError("keep=True cannot be combined with prune=True or replace=True, which delete the child")
-        expect(is_kind(self.kind), "kind", KIND, self.kind)
-        check_predicates(self.predicates)
 
 
+@checked
 @dataclass(frozen=True)
 class Watch(CacheOptions):
     """A further kind whose events make a controller reconcile, like ``Watches`` of controller-runtime's builder.
@@ -131,13 +134,6 @@ class Watch(CacheOptions):
     map: Map | NamedBy
     predicates: Sequence[Predicate] = ()
     observers: Sequence[Callable[[Event], None]] = ()
-
-    def __post_init__(self) -> None:
-        super().__post_init__()
-        expect(is_kind(self.kind), "kind", KIND, self.kind)
-        expect(callable(self.map) or isinstance(self.map, NamedBy), "map", "a function", self.map)
-        expect(is_collection(self.observers, callable), "observers", "a list of functions", self.observers)
-        check_predicates(self.predicates)
 
 
 def own_key(obj: Object) -> tuple[ObjectKey]:
@@ -172,19 +168,27 @@ def event_handler(watch: Watch, enqueue: Callable[[ObjectKey, Event, int], None]
         for observe in watch.observers:
             observe(event)
         for predicate in watch.predicates:
-            if not predicate(event):
+            if not not_coroutine(predicate(event), "predicates"):
                 return
         if to_keys is own_key:  # the usual case: both states have the same key
             is_initial = event.reason is Reason.INITIAL
             enqueue(event.object.key, event, initial_priority(event.object) if is_initial else priority(event))
             return
         objects = [obj for obj in (event.old, event.new) if obj is not None]
-        keys = dict.fromkeys(key for obj in objects for key in to_keys(obj))
+        keys = dict.fromkeys(key for obj in objects for key in mapped_keys(to_keys, obj))
         level = priority(event) if len(keys) <= _FEW_KEYS else min(priority(event), _BULK_PRIORITY)
         for key in keys:
             enqueue(key, event, level)
 
     return on_event
+
+
+def mapped_keys(to_keys: Map, obj: Object) -> Iterable[ObjectKey]:
+    """Call the map of a `Watch`. Raises TypeError for a single key, whose parts would pass for several keys."""
+    keys = not_coroutine(to_keys(obj), "map")
+    is_list = isinstance(keys, Iterable) and not isinstance(keys, str | ObjectKey | Mapping)
+    expect(is_list, "the result of map", "a list of keys, even for one key or none", keys)
+    return map(as_key, keys)
 
 
 def describe(watch: Watch, event: Event) -> str:

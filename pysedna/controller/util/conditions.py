@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any, Literal
 
+from informers.arguments import checked
+from informers.objects.models import to_json
 from informers.redaction import redact
-from pysedna.controller.arguments import expect
 
-STATUSES = ("True", "False", "Unknown")
 _MESSAGE_LIMIT = 32768  # characters, as in metav1.Condition
 
 
+@checked
 def set_condition(
-    conditions: Sequence[Mapping[str, Any]],
+    conditions: Sequence[object] | None,
     type: str,
     status: bool | Literal["True", "False", "Unknown"],
     *,
@@ -30,7 +31,7 @@ def set_condition(
     >>> set_condition(ready, "Ready", True, reason="Deployed", now=rfc3339(60)) == ready
     True
 
-    :param conditions: the current status.conditions
+    :param conditions: the current status.conditions, as dicts or models; None if there are none
     :param type: a CamelCase name, such as "Ready"
     :param status: a bool is written as "True" or "False"
     :param reason: a CamelCase word for programs
@@ -38,14 +39,12 @@ def set_condition(
     :param observed_generation: the metadata.generation that the condition is based on
     :param now: from `rfc3339`; becomes lastTransitionTime if the status changes
     """
-    expect(isinstance(conditions, Sequence), "conditions", "a list", conditions)
     text = str(status) if isinstance(status, bool) else status
-    expect(text in STATUSES, "status", 'True, False, "True", "False" or "Unknown"', status)
     message = redact(message)[:_MESSAGE_LIMIT]
     fresh: dict[str, Any] = {"type": type, "status": text, "reason": reason, "message": message}
     if observed_generation is not None:
         fresh["observedGeneration"] = observed_generation
-    result = [dict(condition) for condition in conditions]
+    result = [to_json(condition) for condition in conditions or ()]
     for index, condition in enumerate(result):
         if condition.get("type") == type:
             same = condition.get("status") == text

@@ -12,10 +12,12 @@ from contextlib import suppress
 from typing import Any, Literal, TypeVar
 
 from informers import AlreadyExistsError, ConflictError, GroupVersionKind, NotFoundError, Object, ObjectKey, Resource
-from pysedna.controller.arguments import expect
+from informers.arguments import checked, expect
+from informers.objects.models import ModelT, ObjectLike, as_mapping, as_object, from_object, to_json
 from pysedna.controller.errors import OwnershipConflict
 from pysedna.controller.reconcile.caches import CacheMiss, get_live
 from pysedna.controller.reconcile.guarded_backend import GuardedBackend
+from workqueue.arguments import not_coroutine
 
 T = TypeVar("T")
 
@@ -23,7 +25,8 @@ _RETRIES = 3
 OperationResult = Literal["created", "updated", "unchanged"]
 
 
-def owner_reference(owner: Object, *, controller: bool = True, block_owner_deletion: bool = True) -> dict[str, Any]:
+@checked
+def owner_reference(owner: ObjectLike, *, controller: bool = True, block_owner_deletion: bool = True) -> dict[str, Any]:
     """Return the entry for `metadata.ownerReferences` that makes an object a child of `owner`.
 
     It does not see the child, so it checks nothing about it. Prefer `Context.apply_children`, `create_or_update` or
@@ -34,7 +37,7 @@ def owner_reference(owner: Object, *, controller: bool = True, block_owner_delet
     :param block_owner_deletion: whether a foreground deletion of the owner waits for the child
     :raises ValueError: `owner` has no apiVersion, kind, name or uid
     """
-    expect(isinstance(owner, Object), "owner", "an informers.Object", owner)
+    owner = as_object(owner, "owner")
     fields = {"apiVersion": owner.api_version, "kind": owner.kind, "name": owner.name, "uid": owner.uid}
     missing = [name for name, value in fields.items() if not value]
     if missing:
@@ -42,20 +45,39 @@ def owner_reference(owner: Object, *, controller: bool = True, block_owner_delet
     return {**fields, "controller": controller, "blockOwnerDeletion": block_owner_deletion}
 
 
-def set_controller_reference(child: dict[str, Any], owner: Object, *, adopt: bool = False) -> None:
+@checked
+def set_controller_reference(child: ObjectLike, owner: ObjectLike, *, adopt: bool = False) -> None:
     """Make `owner` the controller of `child`, and keep its other owners. Sends no request.
 
     The checks are those of controller-runtime's ``SetControllerReference``. As there, a reference with the group, kind
     and name of `owner` is replaced, whatever its uid.
 
-    :param child: a new object, or a copy of a stored one (which has a uid); changed in place
+    :param child: a new object, or a copy of a stored one (which has a uid), as a dict or a model; changed in
+        place
     :param owner: an object that was read from the server or a cache
     :param adopt: whether to take a stored object that has no controller
     :raises OwnershipConflict: `child` has another controller, or would have to be adopted
     :raises ValueError: `owner` has no uid, or is in a namespace that is not that of `child`
+    :raises TypeError: `child` cannot be changed, or its class has no field for owner references
     """
+    owner = as_object(owner, "owner")
+    if isinstance(child, Mapping):
+        is_editable = isinstance(child.get("metadata"), dict) and not isinstance(child, Object)
+        expect(is_editable, "child", "a model, or a dict with metadata such as obj.to_dict()", child)
+        _set_controller(child, owner, adopt=adopt)
+        return
+    fields = to_json(child)
+    expect(fields.get("metadata") is not None, "child", "a model with metadata", child)
+    _set_controller(fields, owner, adopt=adopt)
+    model: Any = child
+    with suppress(AttributeError):  # the class is frozen, which the next check reports
+        model.metadata = from_object(fields, type(model)).metadata
+    is_set = any(reference.get("uid") == owner.uid for reference in _references(to_json(model)))
+    expect(is_set, "child", "a model that can be changed, with a field for metadata.ownerReferences", child)
+
+
+def _set_controller(child: Mapping[str, Any], owner: Object, *, adopt: bool) -> None:
     ours = owner_reference(owner)
-    expect(isinstance(child, dict) and isinstance(child.get("metadata"), dict), "child", "a dict with metadata", child)
     if owner.namespace and owner.namespace != child["metadata"].get("namespace"):
         raise ValueError(
             f"{owner.kind} {owner.key} cannot own {_describe(child)}: "
@@ -97,14 +119,15 @@ def _describe(obj: Mapping[str, Any]) -> str:
     return f"{obj.get('kind') or 'the object'} {key}"
 
 
+@checked
 def create_or_update(
-    resource: Resource,
-    desired: Mapping[str, Any],
+    resource: Resource[ModelT],
+    desired: ObjectLike,
     mutate: Callable[[dict[str, Any]], None],
     *,
-    owner: Object | None = None,
+    owner: ObjectLike | None = None,
     adopt: bool = False,
-) -> tuple[Object, OperationResult]:
+) -> tuple[ModelT, OperationResult]:
     """Create an object or update the existing one; returns the stored object and what was done.
 
     A resource of `Context.client` is read from the controller's cache if possible, see `Context.get`; if that turns
@@ -125,7 +148,8 @@ def create_or_update(
 
     :param resource: the kind of the object; in a reconcile, from `context.client`
     :param desired: names the object (metadata.name and namespace), and is the template for a new one
-    :param mutate: changes a dict in place, a copy of the stored object or else of `desired`; must be idempotent
+    :param mutate: changes a dict in place, a copy of the stored object or else of `desired`; must be idempotent. It
+        gets a dict from the resource of a model class too, because a model would lose the fields that its class lacks
     :param owner: becomes the controller of the object, see `set_controller_reference`
     :param adopt: whether an existing object may get a new owner
     :raises OwnershipConflict: the object has another controller, or would have to be adopted
@@ -133,11 +157,21 @@ def create_or_update(
     :raises TypeError: `mutate` returned a new object
     :raises ConflictError: or AlreadyExistsError, after a concurrent write; let the reconcile be retried
     """
-    _expect_resource(resource)
-    metadata = desired.get("metadata") if isinstance(desired, Mapping) else None
+    metadata = as_mapping(desired).get("metadata")
     expect(isinstance(metadata, Mapping) and metadata.get("name"), "desired", "an object with a metadata.name", desired)
-    template = Object.from_dict(desired)
-    expect(callable(mutate), "mutate", "a function", mutate)
+    controller = None if owner is None else as_object(owner, "owner")
+    stored, outcome = _read_and_write(resource.untyped(), as_object(desired), mutate, owner=controller, adopt=adopt)
+    return from_object(stored, resource.model), outcome
+
+
+def _read_and_write(
+    resource: Resource,
+    template: Object,
+    mutate: Callable[[dict[str, Any]], None],
+    *,
+    owner: Object | None,
+    adopt: bool,
+) -> tuple[Object, OperationResult]:
     if isinstance(resource.backend, GuardedBackend):
         kind = GroupVersionKind(resource.api_version, resource.info().kind)
         with suppress(CacheMiss, AlreadyExistsError, ConflictError, NotFoundError):
@@ -158,7 +192,7 @@ def _write(
     if current is not None and owner is not None:
         _check_owner(current, owner_reference(owner), adopt=adopt)
     draft = (template if current is None else current).to_dict()
-    returned = mutate(draft)
+    returned = not_coroutine(mutate(draft), "mutate")
     if isinstance(returned, Mapping) and returned is not draft and "metadata" in returned:
         raise TypeError("mutate must change its argument in place and return None, but it returned another object")
     if owner is not None:
@@ -176,7 +210,8 @@ def _write(
     return stored, "unchanged" if stored.resource_version == current.resource_version else "updated"
 
 
-def add_finalizer(resource: Resource, obj: Object, finalizer: str) -> Object:
+@checked
+def add_finalizer(resource: Resource[ModelT], obj: ObjectLike, finalizer: str) -> ModelT:
     """Add the finalizer to `obj` if it is missing; returns the current object.
 
     A deleted object stays, with a `deletion_timestamp`, until its last finalizer is removed. So add the finalizer
@@ -191,14 +226,16 @@ def add_finalizer(resource: Resource, obj: Object, finalizer: str) -> Object:
     :param obj: as read from the server or a cache
     :param finalizer: a name with a domain, such as "example.com/cleanup"
     :raises ConflictError: the object has changed since it was read; let the reconcile be retried
+    :raises ValueError: `obj` has no resourceVersion, or `finalizer` is empty
     """
-    _expect_finalizer(resource, obj, finalizer)
+    obj = _with_all_finalizers(obj, finalizer)
     if finalizer in obj.finalizers:
-        return obj
+        return from_object(obj, resource.model)
     return write_finalizers(resource, obj, [*obj.finalizers, finalizer])
 
 
-def remove_finalizer(resource: Resource, obj: Object, finalizer: str) -> Object | None:
+@checked
+def remove_finalizer(resource: Resource[ModelT], obj: ObjectLike, finalizer: str) -> ModelT | None:
     """Remove the finalizer from `obj`; returns the current object, or None if it no longer exists.
 
     Call it after the cleanup has succeeded, see `add_finalizer`. It sends one patch if needed.
@@ -207,17 +244,18 @@ def remove_finalizer(resource: Resource, obj: Object, finalizer: str) -> Object 
     :param obj: as read from the server or a cache
     :param finalizer: a name with a domain, such as "example.com/cleanup"
     :raises ConflictError: the object has changed since it was read; let the reconcile be retried
+    :raises ValueError: `obj` has no resourceVersion, or `finalizer` is empty
     """
-    _expect_finalizer(resource, obj, finalizer)
+    obj = _with_all_finalizers(obj, finalizer)
     if finalizer not in obj.finalizers:
-        return obj
+        return from_object(obj, resource.model)
     try:
         return write_finalizers(resource, obj, [name for name in obj.finalizers if name != finalizer])
     except NotFoundError:
         return None
 
 
-def write_finalizers(resource: Resource, obj: Object, finalizers: list[str]) -> Object:
+def write_finalizers(resource: Resource[ModelT], obj: Object, finalizers: list[str]) -> ModelT:
     """Set the finalizers of this version of `obj`. Raises ConflictError."""
     return resource.patch(obj.key, {"metadata": {"resourceVersion": obj.resource_version, "finalizers": finalizers}})
 
@@ -232,11 +270,18 @@ def write_checked(resource: Resource, key: ObjectKey, known: Object | None, writ
     return write(known)
 
 
-def _expect_resource(resource: object) -> None:
-    expect(hasattr(resource, "patch"), "resource", "an informers.Resource", resource)
+def _with_all_finalizers(obj: ObjectLike, finalizer: str) -> Object:
+    """Check the arguments of a change of finalizers, and return `obj` as an `Object`.
 
-
-def _expect_finalizer(resource: object, obj: object, finalizer: object) -> None:
-    _expect_resource(resource)
-    expect(isinstance(obj, Object), "obj", "an informers.Object", obj)
-    expect(isinstance(finalizer, str) and finalizer, "finalizer", 'a name such as "example.com/cleanup"', finalizer)
+    The patch replaces the whole list. If `obj` did not show the list of one version, the finalizers of other
+    controllers would be removed.
+    """
+    if not finalizer:
+        raise ValueError('finalizer: expected a name such as "example.com/cleanup", got ""')
+    stored = as_object(obj)
+    if not stored.resource_version:
+        raise ValueError(f"obj: expected an object that was read, but {stored.key} has no metadata.resourceVersion")
+    if not isinstance(obj, Mapping):
+        has_field = isinstance(obj.metadata, Mapping) or hasattr(obj.metadata, "finalizers")
+        expect(has_field, "obj", "a model with a field for metadata.finalizers", obj)
+    return stored

@@ -6,7 +6,6 @@ The user's functions convert what differs. Everything else is carried over here.
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from functools import cache
@@ -14,10 +13,10 @@ from typing import Any
 
 import msgspec
 
+from informers.arguments import checked
 from informers.errors import MalformedObjectError
 from informers.objects.models import from_object, kind_of, to_json
 from informers.objects.views import Json
-from pysedna.controller.arguments import expect
 from pysedna.controller.webhooks.configurations import with_path
 from pysedna.controller.webhooks.partial import convert_partial
 from pysedna.crds.definition import without_descriptions
@@ -26,6 +25,7 @@ from pysedna.crds.structural import structural_schema
 CONVERSION_PATH = "/convert"
 
 
+@checked
 @dataclass(frozen=True, slots=True)
 class Conversion:
     """The functions that convert between two versions of a kind. See `Manager.conversion`.
@@ -45,11 +45,6 @@ class Conversion:
     from_hub: Callable[[Any], Any]
 
     def __post_init__(self) -> None:
-        for name, cls in (("hub", self.hub), ("spoke", self.spoke)):
-            expect(isinstance(cls, type), name, "the class of a version", cls)
-        for name, function in (("to_hub", self.to_hub), ("from_hub", self.from_hub)):
-            valid = callable(function) and not inspect.iscoroutinefunction(function)
-            expect(valid, name, "a function that is not async", function)
         if _name(self.hub) != _name(self.spoke):
             raise ValueError(f"spoke: expected a version of {_name(self.hub)}, got {_name(self.spoke)}")
         if _version(self.hub) == _version(self.spoke):

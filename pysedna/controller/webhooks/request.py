@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Generic, Literal, NamedTuple, TypeVar
 
-from pysedna.controller.arguments import expect
+from informers.arguments import checked
 from pysedna.controller.reconcile.runtime import Lifespan, Values, value_of
 
 T = TypeVar("T")
@@ -21,6 +21,7 @@ class Denial(NamedTuple):
     message: str
 
 
+@checked
 @dataclass(kw_only=True, slots=True)
 class AdmissionRequest(Generic[T]):
     """The second argument of the functions of `Manager.webhook`. It collects their denials and warnings.
@@ -61,6 +62,7 @@ class AdmissionRequest(Generic[T]):
         """
         return value_of(self.lifespans, lifespan)
 
+    @checked
     def deny(self, message: str, *, field: str = "") -> None:
         """Deny the request. This does not raise, so that the client learns about all problems at once.
 
@@ -69,14 +71,12 @@ class AdmissionRequest(Generic[T]):
         :param message: what is wrong, and what is allowed
         :param field: the path of the invalid field in the JSON of the object, such as "spec.ports[0].targetPort"
         """
-        expect(isinstance(message, str), "message", "a string", message)
-        expect(isinstance(field, str), "field", 'a path such as "spec.replicas"', field)
         self.denials.append(Denial(field, message))
 
+    @checked
     def warn(self, message: str) -> None:
         """Send a warning to the client, whether or not the request is denied. kubectl prints it.
 
         :param message: one line; the API server may cut it after 256 characters
         """
-        expect(isinstance(message, str), "message", "a string", message)
         self.warnings.append(message)

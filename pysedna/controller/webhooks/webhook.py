@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, get_args
 
+from informers.arguments import checked
 from informers.objects.models import Kind, kind_of
-from pysedna.controller.arguments import KIND, expect, is_kind, takes_two_arguments
 from pysedna.controller.webhooks.request import AdmissionRequest, Operation
 
 FailurePolicy = Literal["Fail", "Ignore"]
 
 
+@checked
 @dataclass(frozen=True, slots=True)
 class Webhook:
     """A mutating or validating webhook, as `Manager.webhook` declares it."""
@@ -30,19 +30,12 @@ class Webhook:
     """Whether writes fail or pass while the webhook cannot be reached."""
 
     def __post_init__(self) -> None:
-        expect(is_kind(self.kind), "kind", KIND, self.kind)
-        function, argument = self.function, "default" if self.mutating else "validate"
-        valid = callable(function) and takes_two_arguments(function)
-        expect(valid, argument, "a function of (object, request)", function)
-        deferred = (inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction)
-        expect(not any(test(function) for test in deferred), argument, "a function without async or yield", function)
+        argument = "default" if self.mutating else "validate"
         allowed = ("CREATE", "UPDATE") if self.mutating else get_args(Operation)
         if not self.operations or not set(self.operations) <= set(allowed):
             raise ValueError(
                 f"operations: expected a list of {', '.join(allowed)} for {argument}, got {self.operations!r}"
             )
-        if self.failure_policy not in get_args(FailurePolicy):
-            raise ValueError(f"failure_policy: expected 'Fail' or 'Ignore', got {self.failure_policy!r}")
 
     @property
     def path(self) -> str:

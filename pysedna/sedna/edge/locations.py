@@ -13,6 +13,7 @@ import re
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
+from informers.arguments import checked
 from informers.redaction import redact_url
 
 SYSTEM_DIRECTORIES = (
@@ -29,6 +30,7 @@ _MAX_URL = 1024  # bytes: the longest key in S3, and well below PATH_MAX
 _UNPARSABLE = re.compile(r"[\x00-\x1f\x7f]|%(?![0-9A-Fa-f]{2})")
 
 
+@checked
 @dataclass(frozen=True, slots=True)
 class HostPaths:
     """The paths of nodes that an operator allows.

@@ -10,9 +10,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
+from informers.arguments import checked
 from pysedna.sedna.api import HorizontalPodAutoscaling
 
 
+@checked
 @dataclass(frozen=True, slots=True)
 class Input:
     """A Model, a Dataset or a URL that a worker reads or writes.
@@ -31,6 +33,7 @@ class Input:
     download: bool | Literal["index"] = False
 
 
+@checked
 @dataclass(frozen=True, slots=True)
 class Worker:
     """One worker of a job.

@@ -14,6 +14,7 @@ from typing import Any, Generic, NamedTuple, TypeVar
 from weakref import WeakKeyDictionary
 
 from informers import Event, NotFoundError, Object, ObjectKey
+from informers.arguments import checked
 from informers.errors import ConflictError, InformersError
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, GroupVersionKind
 from informers.objects.timestamps import unix_time
@@ -53,6 +54,7 @@ class _Failure(NamedTuple):
     due: float
 
 
+@checked
 def add_job_controller(
     manager: Manager, kind: JobKind[S], *, options: JobOptions | None, sink: EdgeSink | None
 ) -> Controller:

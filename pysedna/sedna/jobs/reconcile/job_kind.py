@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
+from informers.arguments import checked
 from informers.kinds import GroupVersionKind
 from pysedna.sedna.api.common import API_VERSION, Base
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
@@ -19,6 +20,7 @@ from pysedna.sedna.jobs.reconcile.lifecycle import Lifecycle
 S = TypeVar("S", bound=Base)
 
 
+@checked
 @dataclass(frozen=True, slots=True)
 class JobOptions:
     """What an operator sets for all jobs of a manager.
@@ -45,6 +47,7 @@ class JobOptions:
     reserved_accounts: tuple[str, ...] = ("pysedna-manager",)
 
 
+@checked
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JobKind(Generic[S]):
     """One kind of job.
