@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Self
 
+from informers.names import is_namespace
 from qrm.qos import LAST, QoSLevel
 
 MIRROR_KEY = "kubernetes.io/config.mirror"
@@ -18,7 +19,7 @@ MIRROR_KEY = "kubernetes.io/config.mirror"
 
 _OTHERS = "*"
 _ALLOWED = range(QoSLevel.RECLAIMED.band[0], LAST + 1)
-_ENTRY = re.compile(r"(\*|[a-z0-9](?:[-a-z0-9]{0,61}[a-z0-9])?)=(-?[0-9]{1,9})")
+_ENTRY = re.compile(r"(.*)=(-?[0-9]{1,9})")
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +44,7 @@ class Ceilings:
         ceilings = {**DEFAULT_CEILINGS.namespaces, _OTHERS: DEFAULT_CEILINGS.others}
         for entry in entries:
             match = _ENTRY.fullmatch(entry)
-            if match is None or int(match[2]) not in _ALLOWED:
+            if match is None or not (match[1] == _OTHERS or is_namespace(match[1])) or int(match[2]) not in _ALLOWED:
                 raise ValueError(
                     f"expected NAMESPACE=PRIORITY or {_OTHERS}=PRIORITY with a priority from {_ALLOWED[0]} to {LAST}, "
                     f"got {entry!r:.80}"

@@ -4,13 +4,14 @@ import contextlib
 import logging
 import math
 import os
-import re
 import signal
 import sys
 from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Literal, NoReturn, TypeVar, Unpack
 
 import click
+
+from informers.names import NAMESPACE, is_namespace
 
 if TYPE_CHECKING:
     from informers import Client
@@ -24,7 +25,6 @@ _HANGUP = (signal.SIGHUP,) if hasattr(signal, "SIGHUP") and signal.getsignal(sig
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, *_HANGUP)
 LOG_FORMATS = ("text", "json")
 LOG_LEVELS = ("debug", "info", "warning", "error")
-NAMESPACE = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")
 
 
 class Failure(click.ClickException):
@@ -120,8 +120,8 @@ def namespace(
 ) -> str | tuple[str, ...] | None:
     """Validate an option that takes the name of a namespace, once or repeatedly."""
     for name in (value,) if isinstance(value, str) else value or ():
-        if not NAMESPACE.fullmatch(name):
-            raise click.BadParameter(f"{name!r} is not a valid namespace name.")
+        if not is_namespace(name):
+            raise click.BadParameter(f"expected {NAMESPACE}, got {name!r}.")
     return value
 
 

@@ -5,7 +5,7 @@ import re
 import msgspec
 
 from informers import yaml
-from pysedna.cli.common import NAMESPACE
+from informers.names import check_namespace
 from pysedna.cli.manager_options import SUBDOMAIN
 
 OPTIONS_FILE = "options.yaml"
@@ -39,8 +39,7 @@ class Options(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, for
             raise ValueError(f"--image: expected a name such as example.com/{self.name}:1, got {self.image!r}")
         for option, names in (("--install-namespace", [self.home]), ("--namespace", self.namespaces)):
             for name in names:
-                if not NAMESPACE.fullmatch(name):
-                    raise ValueError(f"{option}: {name!r} is not a valid namespace name")
+                check_namespace(name, option)
         if self.per_namespace and not self.namespaces:
             raise ValueError("--per-namespace needs --namespace")
         if (self.tls_secret is None) != (self.ca_file is None):
