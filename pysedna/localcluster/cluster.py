@@ -18,7 +18,8 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal
 
 from informers import BackoffConfig, Client, ReflectorConfig
-from informers.arguments import as_list
+from informers.arguments import checked
+from informers.objects.models import ObjectLike, as_mapping
 from pysedna.apiserver.registry.kinds import built_in
 from pysedna.apiserver.store.naming import metadata_problems
 from pysedna.localcluster.errors import ClusterNotRunningError, StartError
@@ -56,6 +57,7 @@ class LocalCluster:
     :raises ValueError: if the name of a node is invalid, repeated or unknown, or options contradict each other.
     """
 
+    @checked
     def __init__(
         self,
         *,
@@ -165,6 +167,7 @@ class LocalCluster:
         )
         self._controllers.start()
 
+    @checked
     def stop(self, timeout: float | None = None) -> bool:
         """Stop the cluster and remove the kubeconfig.
 
@@ -215,7 +218,8 @@ class LocalCluster:
             raise ClusterNotRunningError("the embedded cluster is not running")
         return self._client
 
-    def install_crds(self, definitions: Iterable[Mapping[str, Any]]) -> None:
+    @checked
+    def install_crds(self, definitions: Iterable[ObjectLike]) -> None:
         """Create CustomResourceDefinitions, or update existing ones. They are served when this returns.
 
         :param definitions: complete manifests, as dicts.
@@ -228,7 +232,7 @@ class LocalCluster:
             self._plane.restart_controllers()  # otherwise garbage collection ignores the new kinds for up to 30 seconds
             return
         resource = self.client.resource("apiextensions.k8s.io/v1", "CustomResourceDefinition")
-        for definition in as_list(definitions, "definitions"):
+        for definition in map(as_mapping, definitions):
             create_or_update(resource, definition, partial(_set_spec, definition["spec"]))
 
     def compact(self) -> None:
@@ -267,8 +271,6 @@ def kubeconfig(address: str) -> dict[str, Any]:
 
 
 def _check_control_plane(control_plane: str, server_options: Mapping[str, Any]) -> None:
-    if control_plane not in ("embedded", "real"):
-        raise ValueError(f'control_plane: expected "embedded" or "real", got {control_plane!r}')
     parameters = inspect.signature(LocalCluster).parameters
     for name, value in server_options.items():
         if control_plane == "real" and value != parameters[name].default:
@@ -281,7 +283,7 @@ def _set_spec(spec: Mapping[str, Any], definition: dict[str, Any]) -> None:
 
 def _check_node_names(nodes: Sequence[str]) -> list[str]:
     resource = built_in("Node").resource
-    for name in as_list(nodes, "nodes"):
+    for name in nodes:
         # The name is also the value of the label kubernetes.io/hostname.
         if any(metadata_problems(resource, {"name": name, "labels": {"kubernetes.io/hostname": name}})):
             raise ValueError(f"nodes: invalid name {name!r}: use at most 63 of the characters a-z, 0-9, '-' and '.'")
@@ -294,7 +296,7 @@ def _check_node_names(nodes: Sequence[str]) -> list[str]:
 def _process_names(processes: bool | Sequence[str], nodes: Sequence[str]) -> list[str]:
     if isinstance(processes, bool):
         return [*nodes] if processes else []
-    unknown = sorted(set(as_list(processes, "processes")) - set(nodes))
+    unknown = sorted(set(processes) - set(nodes))
     if unknown:
         raise ValueError(f"processes: unknown nodes: {', '.join(unknown)}; the nodes are {', '.join(nodes) or 'none'}")
     return [*processes]

@@ -6,9 +6,11 @@ import ipaddress
 import subprocess
 from pathlib import Path
 
+from informers.arguments import checked
 from informers.private_files import trusted_path, write_private
 
 
+@checked
 def self_signed(directory: str | Path, *hosts: str) -> tuple[Path, Path]:
     """Create a certificate that is valid for 30 days, and its key. Return both files.
 

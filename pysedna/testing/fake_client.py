@@ -8,9 +8,10 @@ from typing import Any
 
 import msgspec
 
-from informers.arguments import as_list, expect
+from informers import KeyLike
+from informers.arguments import checked
 from informers.key import ObjectKey, as_key
-from informers.objects.models import Kind, kind_of, to_json
+from informers.objects.models import KIND, Kind, ObjectLike, as_mapping, as_object, kind_of
 from informers.objects.object import Object
 from informers.objects.source import FieldCache, ObjectSource
 from informers.objects.views import Json
@@ -57,16 +58,17 @@ class FakeClient(Client):
     :raises InvalidError: an object has an invalid name or label
     """
 
+    @checked
     def __init__(
         self,
-        *objects: object,
-        kinds: Iterable[Kind | Mapping[str, Any]] = (),
+        *objects: ObjectLike,
+        kinds: Iterable[Kind | ObjectLike] = (),
         clock: Clock | None = None,
         now: Callable[[], float] = time.time,
         managed_fields: bool = False,
     ) -> None:
-        plain = [Object.from_dict(to_json(obj)).to_dict() for obj in objects]
-        served = [kind_of(kind) if isinstance(kind, type) else kind for kind in as_list(kinds, "kinds")]
+        plain = [as_object(obj, "objects").to_dict() for obj in objects]
+        served = [_served(kind) for kind in kinds]
         self._fake = FakeBackend(_definitions(served, plain), plain, clock=clock or MonotonicClock(), now=now)
         super().__init__(self._fake, managed_fields=managed_fields)
 
@@ -90,6 +92,7 @@ class FakeClient(Client):
         with self._fake.changed:
             self._fake.actions.clear()
 
+    @checked
     def fail_next(self, verb: str, kind: str, error: Exception, *, times: int = 1, applied: bool = False) -> None:
         """Make the next matching requests raise an error.
 
@@ -100,10 +103,10 @@ class FakeClient(Client):
         :param applied: the request takes effect, and only its response is lost
         :raises ValueError: the verb is unknown
         """
-        expect(isinstance(kind, str), "kind", 'a name such as "Pod"', kind)
         self._fake.fail_next(verb, kind, error, times=times, applied=applied)
 
-    def stored(self, api_version: str, kind: str, key: ObjectKey | str | None = None) -> Sequence[Object]:
+    @checked
+    def stored(self, api_version: str, kind: str, key: KeyLike | None = None) -> Sequence[Object]:
         """Return stored objects without their managed fields, sorted by key. Bypasses `actions` and `fail_next`.
 
         :param api_version: such as "apps/v1"
@@ -118,7 +121,8 @@ class FakeClient(Client):
             found = [item.object for item in self._fake.store.list(resource).items if wanted in (None, item.key)]
         return tuple(Object.from_bytes(msgspec.json.encode(with_managers(obj, None)), source=source) for obj in found)
 
-    def set_logs(self, pod: ObjectKey | str, text: str) -> None:
+    @checked
+    def set_logs(self, pod: KeyLike, text: str) -> None:
         """Set what `logs` reads for a pod, whose log is empty until then.
 
         :param pod: an `ObjectKey` or "namespace/name"
@@ -126,6 +130,7 @@ class FakeClient(Client):
         """
         self._fake.logs[as_key(pod)] = text
 
+    @checked
     def on_exec(self, handler: Callable[[ObjectKey, Sequence[str]], CommandResult]) -> None:
         """Decide how commands end. By default they succeed without output. Each is recorded as ``create Pod/exec``.
 
@@ -139,6 +144,7 @@ class FakeClient(Client):
             self._fake.store.compact()
             self._fake.changed.notify_all()
 
+    @checked
     def drop_watches(self, error: Exception | None = None) -> None:
         """End all open watches after their queued events.
 
@@ -150,6 +156,11 @@ class FakeClient(Client):
 def backend_of(client: FakeClient) -> FakeBackend:
     """Return the server behind a fake client."""
     return client._fake
+
+
+def _served(kind: Any) -> tuple[str, str] | Mapping[str, Any]:
+    """Return an item of ``kinds`` as a pair, or as the fields of a CustomResourceDefinition."""
+    return kind_of(kind) if KIND.accepts(kind) else as_mapping(kind)
 
 
 def _kind_of(obj: Mapping[str, Any]) -> tuple[str, str]:

@@ -94,7 +94,7 @@ def unobserved(client: Client) -> Client:
 def _keywords(access: Access, manager: Manager, *, namespaced: bool) -> str:
     text = f', subresource="{access.subresource}"' if access.subresource else ""
     limit = manager.namespaces
-    if namespaced and limit and access.namespace not in ([limit] if isinstance(limit, str) else limit):
+    if namespaced and limit and access.namespace not in limit:
         text += f', namespace="{access.namespace}"' if access.namespace else ", namespace=ALL_NAMESPACES"
     return text
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from informers import Client, InformersError, ObjectKey
+from informers import Client, InformersError, KeyLike
+from informers.arguments import checked
 from informers.key import as_key
 from pysedna.controller import Manager, Result
 from pysedna.controller.manager.manager import use_stand_ins
@@ -16,10 +17,11 @@ from pysedna.testing.permissions import AccessLog
 _SYNC_SECONDS = 30.0
 
 
+@checked
 def reconcile_once(
     setup: Callable[[Manager], object],
     client: Client,
-    key: ObjectKey | str,
+    key: KeyLike,
     *,
     name: str | None = None,
     lifespans: Values | None = None,

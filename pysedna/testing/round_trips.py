@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping
 from difflib import get_close_matches
 from typing import TYPE_CHECKING, Any
 
+from informers.arguments import checked
 from informers.errors import describe_exception
 from informers.extras import needs_extra
 from informers.objects.models import from_object, kind_of
@@ -23,6 +24,7 @@ _METADATA = {"name": "example", "namespace": "default"}
 _LABELED = {**_METADATA, "labels": {"app": "example"}, "annotations": {"note": "example"}}
 
 
+@checked
 def assert_round_trips(
     setup: Callable[[Manager], object],
     *,

@@ -3,23 +3,26 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 from informers import Client
+from informers.arguments import checked
+from informers.names import Namespaces
 from pysedna.controller import LeaderElection, Manager
 from pysedna.controller.manager.manager import use_stand_ins
 from pysedna.controller.reconcile.runtime import Values
 from pysedna.testing.permissions import AccessLog
 
 
+@checked
 @contextmanager
 def running_manager(
     setup: Callable[[Manager], object],
     client: Client,
     *,
-    namespaces: Sequence[str] | None = None,
+    namespaces: Namespaces = None,
     leader_election: LeaderElection | None = None,
     lifespans: Values | None = None,
     rbac: bool = True,

@@ -5,15 +5,17 @@ from __future__ import annotations
 import base64
 import secrets
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
+from informers.arguments import checked
 from informers.errors import NotFoundError
+from informers.objects.models import ObjectLike, as_mapping
 from informers.objects.views import Json
 from informers.rest.client import Client
 from pysedna.controller import Manager
@@ -39,11 +41,12 @@ _HOST = "127.0.0.1"
 _WAIT_SECONDS = 60.0
 
 
+@checked
 @contextmanager
 def local_webhooks(
     manager: Manager,
     *,
-    crds: Sequence[Mapping[str, Any]] = (),
+    crds: Sequence[ObjectLike] = (),
     client: Client | None = None,
     keep: bool = False,
     lifespans: Values | None = None,
@@ -87,7 +90,7 @@ def local_webhooks(
         authority = base64.b64encode(certificate.read_bytes()).decode()
         client_config = {"url": f"https://{_HOST}:{server.port}", "caBundle": authority}
         if crds:
-            definitions = with_conversion_webhook(crds, manager.conversions(), client_config)
+            definitions = with_conversion_webhook([*map(as_mapping, crds)], manager.conversions(), client_config)
             install_crds(client, definitions, timeout=_WAIT_SECONDS)
         configurations = webhook_configurations(
             manager.webhooks(),

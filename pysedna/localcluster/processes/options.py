@@ -6,7 +6,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from informers.arguments import checked
 
+
+@checked
 @dataclass(frozen=True, slots=True)
 class ProcessOptions:
     """How nodes run pods as processes.

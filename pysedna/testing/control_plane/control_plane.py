@@ -6,12 +6,12 @@ import os
 import shutil
 import sys
 import tempfile
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from types import TracebackType
-from typing import Any
 
-from informers.arguments import as_list
+from informers.arguments import checked
+from informers.objects.models import ObjectLike
 from informers.private_files import make_trusted_directory
 from informers.rest.client import Client
 from pysedna.testing.control_plane.binaries import find_binaries
@@ -47,6 +47,7 @@ class ControlPlane:
     :raises SettingError: an environment variable has an invalid value
     """
 
+    @checked
     def __init__(
         self,
         *,
@@ -58,8 +59,8 @@ class ControlPlane:
     ) -> None:
         self._settings = settings if settings is not None else Settings.from_environment()
         self._folder_wanted = None if folder is None else Path(folder)
-        self._controllers = tuple(as_list(controllers, "controllers"))
-        self._api_server_args = tuple(as_list(api_server_args, "api_server_args"))
+        self._controllers = tuple(controllers)
+        self._api_server_args = tuple(api_server_args)
         self._etcd_tls = etcd_tls
         self._folder: Path | None = None
         self._servers: Servers | None = None
@@ -100,6 +101,7 @@ class ControlPlane:
             self.stop()
             raise
 
+    @checked
     def stop(self, timeout: float | None = None) -> bool:
         """Kill the servers, close the clients and remove the temporary directory. Returns True.
 
@@ -161,7 +163,8 @@ class ControlPlane:
             raise ServerNotRunningError("the control plane is not running")
         return self._folder
 
-    def install_crds(self, definitions: Iterable[Mapping[str, Any]]) -> None:
+    @checked
+    def install_crds(self, definitions: Iterable[ObjectLike]) -> None:
         """Create or replace CustomResourceDefinitions. They are served when this returns.
 
         :param definitions: complete manifests, such as those of `pysedna.controller.crd`
@@ -170,6 +173,7 @@ class ControlPlane:
         """
         install_crds(self.client, definitions, timeout=self._settings.start_timeout)
 
+    @checked
     def add_user(self, name: str, *, rules: Sequence[Rule], namespace: str | None = None) -> User:
         """Add a service account whose token expires after a day. Its permissions apply when this returns.
 

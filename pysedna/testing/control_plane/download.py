@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from informers.arguments import checked
 from informers.extras import needs_extra
 from informers.private_files import make_trusted_directory
 from pysedna.testing.control_plane.binaries import ETCD_VERSION, KUBERNETES_VERSION, cache_directory, is_program
@@ -68,6 +69,7 @@ _USE_OTHER_PROGRAMS = f"set {ASSETS} to a directory with the programs"
 _CHECK_NETWORK = f"check the network connection and HTTPS_PROXY, or {_USE_OTHER_PROGRAMS}"
 
 
+@checked
 def install_binaries(
     settings: Settings | None = None, *, channel: str = "conda-forge", progress: Progress = lambda done, total: None
 ) -> Path:

@@ -9,9 +9,10 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from typing import Any
 
-from informers.arguments import as_list
+from informers.arguments import checked
 from informers.errors import AlreadyExistsError, ApiError, ConflictError, NotFoundError
 from informers.key import ObjectKey
+from informers.objects.models import ObjectLike, as_mapping
 from informers.objects.object import Object
 from informers.rest.client import Client
 from pysedna.testing.errors import ServerStartError
@@ -37,12 +38,12 @@ def create_or_replace(client: Client, definition: Definition) -> Object:
             continue  # it was changed or deleted in the meantime
 
 
-def install_crds(client: Client, definitions: Iterable[Definition], *, timeout: float) -> None:
+def install_crds(client: Client, definitions: Iterable[ObjectLike], *, timeout: float) -> None:
     """Create or replace definitions, and wait until they are served. Raises ApiError, ServerStartError."""
-    definitions = as_list(definitions, "definitions")
-    for definition in definitions:
-        create_or_replace(client, definition)
-    wait_until_served(client, definitions, timeout=timeout)
+    manifests = [*map(as_mapping, definitions)]
+    for manifest in manifests:
+        create_or_replace(client, manifest)
+    wait_until_served(client, manifests, timeout=timeout)
 
 
 def wait_until_served(client: Client, definitions: Iterable[Definition], *, timeout: float) -> None:
@@ -56,7 +57,8 @@ def wait_until_served(client: Client, definitions: Iterable[Definition], *, time
         wait_until(partial(_is_served, client, definition), what, deadline)
 
 
-def install_webhooks(client: Client, configurations: Iterable[Definition], *, url: str, authority: bytes) -> None:
+@checked
+def install_webhooks(client: Client, configurations: Iterable[ObjectLike], *, url: str, authority: bytes) -> None:
     """Create or replace Mutating- and ValidatingWebhookConfigurations. They take effect shortly afterwards.
 
     :param client: a client that may write webhook configurations
@@ -67,7 +69,7 @@ def install_webhooks(client: Client, configurations: Iterable[Definition], *, ur
     :raises ApiError: a configuration is refused
     """
     bundle = base64.b64encode(authority).decode()
-    for configuration in configurations:
+    for configuration in map(as_mapping, configurations):
         hooks = [
             {**hook, "clientConfig": _at_url(hook["clientConfig"], url, bundle)} for hook in configuration["webhooks"]
         ]

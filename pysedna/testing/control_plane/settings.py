@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from informers.arguments import checked
 from pysedna.testing.errors import SettingError
 
 PROGRAMS = ("etcd", "kube-apiserver", "kube-controller-manager")
@@ -25,6 +26,7 @@ _UNITS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "us": 1e-6, "µs": 1e-6,
 _DURATION_PART = re.compile(r"(\d+\.?\d*|\.\d+)(ns|us|µs|ms|s|m|h)")
 
 
+@checked
 @dataclass(frozen=True, slots=True)
 class Settings:
     """The settings from the environment variables."""

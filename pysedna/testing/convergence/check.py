@@ -6,36 +6,36 @@ import inspect
 import json
 import math
 import warnings
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from datetime import timedelta
 from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Any
 
 from informers import KindNotFoundError
-from informers.arguments import as_list
+from informers.arguments import checked
 from informers.extras import needs_extra
-from informers.objects.models import kind_of, to_json
+from informers.objects.models import Kind, ObjectLike, kind_of, to_json
+from pysedna.controller import Manager
+from pysedna.controller.reconcile.runtime import Values
 from pysedna.testing.convergence import outside
 from pysedna.testing.convergence.coverage import ConvergenceWarning, Coverage
 from pysedna.testing.convergence.scenario import FAULTS, Fault, Scenario, Step
 from workqueue.clock import validate_seconds
 
 if TYPE_CHECKING:
-    from informers.objects.models import Kind
     from informers.objects.views import Json
-    from pysedna.controller import Manager
-    from pysedna.controller.reconcile.runtime import Values
     from pysedna.testing.convergence.search import Reference, Search
 
 _CHECKS = ("edit", "exception", "rollback", "stale-config", "unreached")
 
 
+@checked
 def assert_converges(
     setup: Callable[[Manager], object],
     scenario: object,
     *,
-    objects: Sequence[object] = (),
-    kinds: Sequence[Kind | Mapping[str, Any]] = (),
+    objects: Sequence[ObjectLike] = (),
+    kinds: Sequence[Kind | ObjectLike] = (),
     others: Sequence[Step] = (),
     workloads: bool = True,
     invariant: Step | None = None,
@@ -103,20 +103,20 @@ def assert_converges(
         from pysedna.testing.convergence.search import Search
         from pysedna.testing.convergence.simulation import idle_manager, with_watched_kinds
     steps = scenario if isinstance(scenario, list | tuple) else None
-    _validate(steps, others, services, skip, quiet, budget)
+    _validate(steps, services, skip, quiet, budget)
     shared = with_watched_kinds(
         Scenario(
             setup,
             steps or (),
-            as_list(objects, "objects"),
-            as_list(kinds, "kinds"),
+            objects,
+            kinds,
             others,
             workloads,
             invariant,
             external,
             reset,
             services,
-            as_list(ignore, "ignore"),
+            ignore,
             quiet,
             lifespans,
         )
@@ -141,7 +141,7 @@ def assert_converges(
         *_of_history(search),
         *(() if search.skips("unreached") else _unreached(search, manager, shared)),
     ):
-        warnings.warn(text, ConvergenceWarning, stacklevel=2)
+        warnings.warn(text, ConvergenceWarning, stacklevel=3)  # above this function and `checked`
     print(search.coverage)
     return search.coverage
 
@@ -243,7 +243,6 @@ def _unreached(search: Search, manager: Manager, scenario: Scenario) -> Iterator
 
 def _validate(
     steps: Sequence[object] | None,
-    others: Sequence[object],
     services: Sequence[object],
     skip: Collection[str],
     quiet: float,
@@ -251,21 +250,19 @@ def _validate(
 ) -> None:
     if steps is not None and not steps:
         raise ValueError("scenario must be an object, or have at least one function")
-    if not isinstance(others, Sequence) or not all(map(callable, others)):
-        raise ValueError(f"others must be a list of functions, not {others!r}")
-    if any(map(inspect.iscoroutinefunction, (*(steps or ()), *others))):
-        raise ValueError("steps and others must be plain functions, not async ones")
+    if any(map(inspect.iscoroutinefunction, steps or ())):
+        raise ValueError("steps must be plain functions, not async ones")
     for step in steps or ():
         if not (step > timedelta(0) if isinstance(step, timedelta) else callable(step)):
             raise ValueError(f"a step must be a function or a positive timedelta, not {step!r}")
-    if not isinstance(services, Sequence) or not all(map(outside.methods, services)):
+    if not all(map(outside.methods, services)):
         raise ValueError(
             f"services must be a list of objects, classes or modules with public functions, not {services!r}"
         )
-    if not (isinstance(budget, int | float) and budget > 0):
+    if not budget > 0:
         raise ValueError(f"budget must be a positive number of writes and reconciles, not {budget!r}")
     if not 1 <= validate_seconds(quiet, "quiet") < math.inf:
         raise ValueError(f"quiet must be at least 1 second and finite, not {quiet}")
-    for text in as_list(skip, "skip"):
+    for text in skip:
         if not any(fnmatchcase(name, text.partition(":")[0]) for name in (*FAULTS, *_CHECKS)):
             raise ValueError(f"skip: unknown fault {text!r}: expected {', '.join((*FAULTS, *_CHECKS))}")

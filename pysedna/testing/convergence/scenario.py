@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
+from informers.objects.models import ObjectLike
 from pysedna.testing.permissions import AccessLog
 
 if TYPE_CHECKING:
@@ -75,8 +76,8 @@ class Scenario:
 
     setup: Callable[[Manager], object]
     steps: Sequence[Step | timedelta] = ()
-    objects: Sequence[object] = ()
-    kinds: Sequence[Kind | Mapping[str, Any]] = ()
+    objects: Sequence[ObjectLike] = ()
+    kinds: Sequence[Kind | ObjectLike] = ()
     others: Sequence[Step] = ()
     workloads: bool = True
     invariant: Step | None = None
