@@ -141,7 +141,7 @@ class SharedInformer:
             self._indexer,
             transform=transform,
             on_poison=self._on_transform_error,
-            namespaces=by_namespace or (),
+            namespaces=tuple(by_namespace or ()),
             clock=self._clock,
         )
         self._new_reflector = partial(
