@@ -57,13 +57,12 @@ class EventHandler:
 
     def apply_filter(self, event: Event) -> Event | None:
         """Apply the filter: an object that starts to match is an ADD, one that no longer matches is a DELETE."""
-        accepts = self.filter
-        if accepts is None:
+        if self.filter is None:
             return event
         if event.type is EventType.UPDATE:
             assert event.old is not None
             assert event.new is not None
-            before, after = accepts(event.old), accepts(event.new)
+            before, after = self._accepts(event.old), self._accepts(event.new)
             if before and after:
                 return event
             if before:
@@ -71,7 +70,10 @@ class EventHandler:
             return Event(EventType.ADD, None, event.new, event.reason) if after else None
         # For a delete, the last state that the handler saw decides; the final state may differ.
         shown = event.held if event.held is not None else event.object
-        return event if accepts(shown) else None
+        return event if self._accepts(shown) else None
+
+    def _accepts(self, obj: Object) -> bool:
+        return self.filter is None or not_coroutine(self.filter(obj), "filter")
 
     def deliver(self, event: Event, failed: Callable[[Event, BaseException], object]) -> None:
         """Filter an event and call the functions for it. Each exception is passed to `failed`."""
