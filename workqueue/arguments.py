@@ -35,6 +35,8 @@ class Rule:
     expected: str
     """Describes the allowed values. In an error message, this text follows the word "expected"."""
     accepts: Callable[[Any], bool]
+    types_of_choices: tuple[type, ...] = ()
+    """If the rule lists choices, such as "merge" and "json", then another value of the same type is a ValueError."""
 
 
 ANYTHING = Rule("anything", lambda value: True)
@@ -43,7 +45,6 @@ _PLAIN_TYPES = {
     object: ANYTHING,
     Any: ANYTHING,
     NoneType: Rule("None", lambda value: value is None),
-    bool: Rule("True or False", lambda value: isinstance(value, bool)),
     int: Rule("an integer", lambda value: isinstance(value, (int, numbers.Integral)) and type(value) is not bool),
     float: Rule("a number", lambda value: isinstance(value, (float, int, numbers.Real)) and type(value) is not bool),
     str: Rule("a string", lambda value: isinstance(value, str)),
@@ -92,10 +93,11 @@ class Checker:
 
         return check_and_call
 
-    def _error(self, value: object, argument: str, rule: Rule) -> TypeError:
+    def _error(self, value: object, argument: str, rule: Rule) -> TypeError | ValueError:
         # An argument of the type bytes is a payload, such as a password for stdin, so its value is not shown.
         shown = type(value).__name__ if rule.accepts(b"") else _function_header(value) or self._show(value)
-        return TypeError(f"{argument}: expected {rule.expected}, got {shown}")
+        error = ValueError if type(value) in rule.types_of_choices else TypeError
+        return error(f"{argument}: expected {rule.expected}, got {shown}")
 
 
 checked = Checker(reprlib.repr)
@@ -160,10 +162,8 @@ def rule_for(annotation: Any) -> Rule:
     origin, arguments = get_origin(annotation) or annotation, get_args(annotation)
     if origin is Annotated:
         return next((extra for extra in arguments if isinstance(extra, Rule)), None) or rule_for(arguments[0])
-    if origin in (Union, UnionType):
-        return _any_of([rule_for(argument) for argument in arguments])
-    if origin is Literal:
-        return _any_of([_literal(choice) for choice in arguments])
+    if origin in (Union, UnionType, Literal, bool):
+        return _any_of(_alternatives(annotation))
     if origin in _PLAIN_TYPES:
         return _PLAIN_TYPES[origin]
     if origin is abc.Callable:
@@ -182,6 +182,17 @@ def rule_for(annotation: Any) -> Rule:
     return ANYTHING
 
 
+def _alternatives(annotation: Any) -> list[Rule]:
+    """Return a flat list of rules, so that ``bool | None`` reads "True, False or None"."""
+    if annotation is bool:
+        return [_literal(True), _literal(False)]
+    if get_origin(annotation) is Literal:
+        return [_literal(choice) for choice in get_args(annotation)]
+    if get_origin(annotation) in (Union, UnionType):
+        return [rule for argument in get_args(annotation) for rule in _alternatives(argument)]
+    return [rule_for(annotation)]
+
+
 def _any_of(rules: Sequence[Rule]) -> Rule:
     if ANYTHING in rules:
         return ANYTHING
@@ -193,11 +204,12 @@ def _any_of(rules: Sequence[Rule]) -> Rule:
         return False
 
     *others, last = dict.fromkeys(rule.expected for rule in rules)
-    return Rule(f"{', '.join(others)} or {last}" if others else last, accepts)
+    types_of_choices = tuple(each for rule in rules for each in rule.types_of_choices)
+    return Rule(f"{', '.join(others)} or {last}" if others else last, accepts, types_of_choices)
 
 
 def _literal(choice: object) -> Rule:
-    return Rule(repr(choice), lambda value: isinstance(value, type(choice)) and value == choice)
+    return Rule(repr(choice), lambda value: isinstance(value, type(choice)) and value == choice, (type(choice),))
 
 
 def _mapping(container: type[Any], item: Rule) -> Rule:
@@ -230,9 +242,9 @@ def _list(container: type[Any], item: Rule) -> Rule:
 
 def _callback(parameters: Any, result: Any) -> Rule:
     count = len(parameters) if isinstance(parameters, list) else None
-    expected = "a function" if count is None else f"a function of ({', '.join(map(_type_name, parameters))})"
-    if not _may_return(result, _ASYNC_RESULTS):
-        expected = f"{expected} that is not async"
+    expected = "a function" if _may_return(result, _ASYNC_RESULTS) else "a non-async function"
+    if count is not None:
+        expected += f" of ({', '.join(map(_type_name, parameters))})" if count else " without arguments"
     return Rule(expected, lambda value: _can_call(value, count, (), result))
 
 

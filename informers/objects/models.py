@@ -37,8 +37,7 @@ else:
 
 
 KIND = Rule(
-    "the model class of a kind (a class of your own needs a class attribute api_version), or a pair (api_version, "
-    'kind) such as ("apps/v1", "Deployment")',
+    'a kind (a model class that knows its api_version, or a pair such as ("apps/v1", "Deployment"))',
     lambda value: _parse_kind(value) is not None,
 )
 Kind: TypeAlias = Annotated[type[Any] | tuple[str, str], KIND]
