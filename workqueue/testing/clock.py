@@ -8,6 +8,7 @@ import threading
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from workqueue.arguments import checked
 from workqueue.clock import Clock, validate_delay, validate_seconds
 
 if TYPE_CHECKING:
@@ -44,6 +45,7 @@ class FakeClock(Clock):
     :raises ValueError: `start` is not finite
     """
 
+    @checked
     def __init__(self, start: float = 0.0) -> None:
         if not math.isfinite(start):
             raise ValueError(f"start must be finite, not {start!r}")
@@ -57,6 +59,7 @@ class FakeClock(Clock):
             self._last_read.value = self._now
             return self._now
 
+    @checked
     def advance(self, seconds: float) -> None:
         """Advance the clock and wake the threads and tasks whose timeout has passed.
 
@@ -78,6 +81,7 @@ class FakeClock(Clock):
         with self._changed:
             return self._count_sleeping()
 
+    @checked
     def wait_for_sleepers(self, count: int, timeout: float = 10.0) -> None:
         """Block, in real time, until `sleepers()` is at least `count`.
 
