@@ -11,8 +11,6 @@ from typing import TYPE_CHECKING, Literal, NoReturn, TypeVar, Unpack
 
 import click
 
-from informers.names import NAMESPACE, is_namespace
-
 if TYPE_CHECKING:
     from informers import Client
     from informers.rest.client import ClientOptions
@@ -119,6 +117,8 @@ def namespace(
     context: click.Context, option: click.Parameter, value: str | tuple[str, ...] | None
 ) -> str | tuple[str, ...] | None:
     """Validate an option that takes the name of a namespace, once or repeatedly."""
+    from informers.names import NAMESPACE, is_namespace  # importing informers would slow down `--help`
+
     for name in (value,) if isinstance(value, str) else value or ():
         if not is_namespace(name):
             raise click.BadParameter(f"expected {NAMESPACE}, got {name!r}.")
