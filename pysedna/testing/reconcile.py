@@ -39,7 +39,7 @@ def reconcile_once(
     :param lifespans: stand-ins: the value for each lifespan that is not to run
     :param rbac: check the requests against `pysedna.controller.Manager.permissions`
     :raises AssertionError: a permission is missing; the message has the line to add
-    :raises ValueError: there is not exactly one such controller
+    :raises ValueError: there is not exactly one such controller, or no object of its kind can have this key
     """
     __tracebackhide__ = True
     log = AccessLog()
@@ -58,6 +58,7 @@ def reconcile_once(
             except InformersError:
                 if not cache.is_absent():
                     raise
+        found[0].cache.informer.lister.get(key)  # raises ScopeError, because such a key would pass for a deleted object
         try:
             return run_once(found[0], as_key(key))
         finally:
