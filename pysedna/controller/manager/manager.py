@@ -701,6 +701,7 @@ class Manager:
 
         :param path: begins with a slash
         :param page: takes the headers of a GET request and returns the response; called on an HTTP thread
+        :raises ValueError: `path` does not begin with a slash
         """
         if not path.startswith("/"):
             raise ValueError(f"path: expected a path that begins with /, got {path!r}")

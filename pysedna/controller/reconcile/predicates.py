@@ -43,6 +43,7 @@ def field_changed(path: str) -> Predicate:
     ``LabelChangedPredicate``, ``AnnotationChangedPredicate`` or ``ResourceVersionChangedPredicate``.
 
     :param path: names joined by dots, such as "status.phase"
+    :raises ValueError: a name in `path` is empty
     """
     names = path.split(".")
     if not all(names):

@@ -57,6 +57,7 @@ def named_by(field: str | Names, *, via: object = None) -> NamedBy:
     :param field: a path, which may lead through lists, to a name or to an object with ``name`` and perhaps
         ``namespace``. Or a fast function of the reconciled object that returns a name, an `ObjectKey`, several, or None
     :param via: another `Watch` of the controller, for a reference over two steps. `field` is then one of its objects
+    :raises ValueError: the path has brackets or an empty name
     """
     if isinstance(field, str) and ("[" in field or not all(field.removeprefix(".").split("."))):
         raise ValueError(f'field: expected a path without brackets such as "spec.secretName", got {field!r}')
