@@ -20,9 +20,9 @@ from workqueue.testing import RuleBroken
 ROOT = Path(__file__).parent.parent.parent
 DOCUMENTS = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
 SHOW_AN_EXAMPLE = {
-    "README.md": "pages.py",
-    "docs/README.md": "pages.py",
-    "docs/sedna/add-a-kind-of-job.md": "batch_inference/batch_inference.py",
+    "README.md": ["pod_queue.py", "pages.py"],
+    "docs/README.md": ["pages.py"],
+    "docs/sedna/add-a-kind-of-job.md": ["batch_inference/batch_inference.py"],
 }
 HOW_TOS = sorted((ROOT / "docs/howto").glob("*.md"))
 WITH_THEIR_OWN_TEST = {
@@ -233,10 +233,10 @@ def test_the_index_function_that_is_shown_reads_pods_as_servers_give_them() -> N
     assert [shown["by_config_map"](FakeListWatch([pod]).list().items[0]) for pod in pods] == [["settings"], []]
 
 
-@pytest.mark.parametrize(("page", "example"), SHOW_AN_EXAMPLE.items())
-def test_a_page_shows_the_example_as_it_is(page: str, example: str) -> None:
+@pytest.mark.parametrize(("page", "examples"), SHOW_AN_EXAMPLE.items())
+def test_a_page_shows_its_examples_as_they_are(page: str, examples: list[str]) -> None:
     listings = re.findall(r"```python\n(.*?)```", (ROOT / page).read_text(), re.DOTALL)
-    source = (ROOT / "examples" / example).read_text()
+    source = "".join((ROOT / "examples" / example).read_text() for example in examples)
     assert listings
     assert all(listing.strip() in source for listing in listings)
 

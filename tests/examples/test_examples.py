@@ -71,6 +71,15 @@ def test_the_pod_watcher_example_prints_pods_until_they_run() -> None:
 
 
 @pytest.mark.slow
+def test_the_example_of_the_readme_reports_a_pod_until_it_is_deleted() -> None:
+    with started("pod_queue.py") as process:
+        hint, *_ = read_until(process, ["default/web is Running"])
+        with Client.from_kubeconfig(hint.split()[3]) as client:
+            client.resource("v1", "Pod").delete("default/web")
+        read_until(process, ["default/web is deleted"])
+
+
+@pytest.mark.slow
 def test_the_pod_watcher_runs_on_any_kubeconfig(tmp_path: Path) -> None:
     kubeconfig = tmp_path / "config"
     words = ["localcluster", "--kubeconfig-out", str(kubeconfig), "--log-level", "error"]
