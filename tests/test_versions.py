@@ -80,7 +80,7 @@ def test_a_class_shares_the_columns_and_a_definition_has_its_own() -> None:
         ([crd(TimerV2, namespaced=False)], "expected the scope Namespaced of Timer, got Cluster"),
         ([Timer], "has the version v1 twice"),
         ([TimerV2, TimerV2], "has the version v2 twice"),
-        (["v2"], "expected classes or results of crd"),
+        (["v2"], "versions: expected a list"),
     ],
 )
 def test_a_version_that_does_not_belong_to_the_kind_is_refused(versions: list[Any], message: str) -> None:
@@ -98,8 +98,8 @@ async def later(obj: Any) -> Any: ...
         (TimerV2, TimerV3, from_v2, "hub: Timer.versions.example.com already has the hub v1, got v2"),
         (Timer, Timer, from_v2, "spoke: expected a version other than that of the hub, got v1"),
         (Timer, variant(kind="Clock"), from_v2, "expected a version of Timer.versions.example.com, got Clock"),
-        (Timer, ("versions.example.com/v3", "Timer"), from_v2, "spoke: expected the class of a version"),
-        (Timer, TimerV3, later, "to_hub: expected a function that is not async"),
+        (Timer, ("versions.example.com/v3", "Timer"), from_v2, "spoke: expected a class"),
+        (Timer, TimerV3, later, "to_hub: expected a non-async function"),
     ],
 )
 def test_the_manager_refuses_a_conversion_that_does_not_fit(hub: Any, spoke: Any, to_hub: Any, message: str) -> None:

@@ -84,7 +84,7 @@ def test_an_empty_file_changes_nothing(tmp_path: Path, monkeypatch: pytest.Monke
         ("workers: many\n", "line 1: workers: 'many' is not a valid integer"),
         ("workers: 2.5\n", "line 1: workers: '2.5' is not a valid integer"),
         ("workers: [1, 2]\n", "line 1: workers: expected one value, got a list"),
-        ("\nnamespace: A/B\n", "line 2: namespace: 'A/B' is not a valid namespace name"),
+        ("\nnamespace: A/B\n", "line 2: namespace: expected the name of one namespace"),
         ("websocket:\n  port: many\n", "line 2: websocket: expected an address such as 127.0.0.1:8080, got ':many'"),
         ("workers: 2\nworkers: 3\n", 'line 2: found duplicate key "workers"'),
         ("workers: {\n", "line 2: "),

@@ -13,5 +13,5 @@ def test_all_forms_name_the_same_kind(arguments):
 
 @pytest.mark.parametrize("arguments", [["v1"], [DEPLOYMENT, "Pod"], [("apps", "v1", "Deployment")], ["v1", 1]])
 def test_other_forms_are_refused(arguments):
-    with pytest.raises(TypeError, match="expected an API version and a kind"):
+    with pytest.raises(TypeError, match="kind: expected a kind"):
         as_kind(*arguments)

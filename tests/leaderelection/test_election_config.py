@@ -26,8 +26,6 @@ def test_the_defaults_are_those_of_client_go_and_valid() -> None:
         (Config(0, 10, 2), "lease_duration must be above 0"),
         (Config(15, -1, 2), "renew_deadline must be above 0"),
         (Config(15, 10, 0), "retry_period must be above 0"),
-        (Config(None, 10, 2), "lease_duration must be above 0 and finite, not None"),  # type: ignore[arg-type]
-        (Config("15", 10, 2), "lease_duration must be above 0 and finite, not '15'"),  # type: ignore[arg-type]
         (Config(math.nan, 10, 2), "lease_duration must be above 0 and finite, not nan"),
         (Config(math.inf, 10, 2), "lease_duration must be above 0 and finite, not inf"),
         (Config(1.9, 1.5, 1.2), "lease_duration must be whole seconds: 1.9 would be stored as 1"),

@@ -177,9 +177,9 @@ def test_an_invalid_worker_timeout_is_refused(lock: FaultyLock, timeout: float) 
         LeaderElector(lock, "a", on_started_leading=lambda _: None, worker_timeout=timeout)
 
 
-@pytest.mark.parametrize("identity", ["", None, 5])
-def test_an_empty_or_non_string_identity_is_refused(lock: FaultyLock, identity: Any) -> None:
-    with pytest.raises(ElectionConfigError, match="identity"):
+@pytest.mark.parametrize(("identity", "error"), [("", ElectionConfigError), (None, TypeError), (5, TypeError)])
+def test_an_empty_or_non_string_identity_is_refused(lock: FaultyLock, identity: Any, error: type[Exception]) -> None:
+    with pytest.raises(error, match="identity"):
         LeaderElector(lock, identity, on_started_leading=lambda _: None)
 
 

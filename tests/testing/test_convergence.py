@@ -327,7 +327,7 @@ def test_hypothesis_finds_and_shrinks_a_bug_that_needs_two_faults() -> None:
         ({"skip": ["crush"]}, "unknown fault 'crush'"),
         ({"ignore": "App.*"}, "ignore: expected a list"),
         ({"scenario": {"spec": {}}}, "an object with apiVersion, kind and a name"),
-        ({"others": print}, "others must be a list"),
+        ({"others": print}, "others: expected a list"),
         ({"services": [1.5]}, "with public functions"),
         ({"budget": 0}, "budget must be a positive"),
         ({"quiet": 0}, "at least 1 second"),

@@ -73,7 +73,7 @@ def test_no_clock_waits_for_nan_seconds(clock: Any) -> None:
 
 
 def test_a_bucket_refuses_nan_as_its_burst() -> None:
-    with pytest.raises(ValueError, match="burst"):
+    with pytest.raises(TypeError, match="burst"):
         BucketRateLimiter(1.0, math.nan)  # type: ignore[arg-type]
 
 

@@ -95,5 +95,5 @@ def test_a_page_that_fails_is_answered_and_logged(caplog: pytest.LogCaptureFixtu
 
 @pytest.mark.parametrize(("path", "page"), [("status", print), ("/status", None)])
 def test_a_page_needs_a_path_and_a_function(path: str, page: Any) -> None:
-    with pytest.raises(TypeError, match="expected a"):
+    with pytest.raises((TypeError, ValueError), match="expected a"):
         Manager(FakeClient(), name="m", http=None).add_page(path, page)

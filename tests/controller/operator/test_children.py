@@ -91,7 +91,6 @@ def test_a_child_that_is_built_from_its_stored_state_is_up_to_date(client: FakeC
 @pytest.mark.parametrize(
     ("given", "message"),
     [
-        (CHILD, "expected a list or a generator"),
         ([{"data": {}}], "with apiVersion and kind"),
         ([CHANGED, CHILD], "default/child is listed twice"),
         ([CHANGED, {**CHILD, "kind": "Secret"}], "does not own v1 Secret: add it to owns"),

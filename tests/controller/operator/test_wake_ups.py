@@ -1,5 +1,6 @@
 """An object gets the reconcile that it needs, even if the event that should cause it is filtered or never sent."""
 
+import inspect
 from collections.abc import Iterator
 from typing import Any
 
@@ -69,7 +70,8 @@ def test_a_failure_is_withdrawn_although_the_cache_does_not_show_it_yet(
 def test_a_child_that_comes_and_goes_in_a_burst_of_events_is_created_again(
     app: App, programs: Programs, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setitem(SharedInformer.add_event_handler.__kwdefaults__ or {}, "max_pending", 1)  # two are a burst
+    defaults = inspect.unwrap(SharedInformer.add_event_handler).__kwdefaults__
+    monkeypatch.setitem(defaults, "max_pending", 1)  # two are a burst
     programs.start(APP, naming([child(MAP)]), owns=[MAP])
     programs.lag["ConfigMap"] = 0
     programs.settle()

@@ -165,9 +165,9 @@ def test_a_definition_decides_the_resource_name_and_the_scope() -> None:
         ((), {}, "verbs: expected one or more of get, list"),
         (("apply",), {}, r"got \('apply',\)"),
         (("*",), {}, "verbs: expected"),
-        (("get",), {"names": "ca"}, "names: expected a list of names, got 'ca'"),
-        (("get",), {"names": [""]}, "names: expected a list of names"),
-        (("get",), {"namespace": ["a"]}, "namespace: expected a name or None"),
+        (("get",), {"names": "ca"}, "names: expected a list .* got 'ca'"),
+        (("get",), {"names": [""]}, "names: expected no empty string"),
+        (("get",), {"namespace": ["a"]}, "namespace: expected a string or None"),
     ],
 )
 def test_a_wrong_permit_is_refused_at_once(verbs: tuple[str, ...], options: dict[str, Any], message: str) -> None:

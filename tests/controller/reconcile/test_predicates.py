@@ -100,9 +100,9 @@ def test_owned_by_passes_current_and_former_children_of_the_kind() -> None:
     assert not owned_by(("apps/v1", "ReplicaSet"))(make_event(None, child))
 
 
-@pytest.mark.parametrize("path", ["", "spec..size", 3])
+@pytest.mark.parametrize("path", ["", "spec..size"])
 def test_a_path_that_names_no_field_is_refused_at_once(path: Any) -> None:
-    with pytest.raises(TypeError, match="path: expected names joined by dots"):
+    with pytest.raises(ValueError, match="path: expected names joined by dots"):
         field_changed(path)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import threading
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -86,7 +87,8 @@ def scene() -> Iterator[Scene]:
 
 
 def merge_above(monkeypatch: pytest.MonkeyPatch, events: int) -> None:
-    monkeypatch.setitem(SharedInformer.add_event_handler.__kwdefaults__ or {}, "max_pending", events)
+    defaults = inspect.unwrap(SharedInformer.add_event_handler).__kwdefaults__
+    monkeypatch.setitem(defaults, "max_pending", events)
 
 
 def to_key(obj: Object) -> list[ObjectKey]:

@@ -60,9 +60,9 @@ def test_a_kind_has_one_function_of_each_type(manager: Manager) -> None:
     ("arguments", "message"),
     [
         ({}, "expected default=, validate= or both"),
-        ({"default": lambda obj: None}, r"default: expected a function of \(object, request\)"),
-        ({"validate": accept_later}, "validate: expected a function without async or yield"),
-        ({"validate": accept, "operations": "CREATE"}, "expected a list of CREATE, UPDATE, DELETE for validate"),
+        ({"default": lambda obj: None}, r"default: expected a non-async function of \(object, AdmissionRequest\)"),
+        ({"validate": accept_later}, "validate: expected a non-async function"),
+        ({"validate": accept, "operations": "CREATE"}, "operations: expected a list"),
         ({"default": accept, "operations": ["DELETE"]}, "expected a list of CREATE, UPDATE for default"),
         ({"validate": accept, "failure_policy": "ignore"}, "expected 'Fail' or 'Ignore', got 'ignore'"),
     ],

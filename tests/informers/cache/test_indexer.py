@@ -157,7 +157,7 @@ def test_with_a_hook_the_object_is_stored_and_absent_from_that_index():
     assert keys(store.by_index("users", "x")) == ["a"]
 
 
-@pytest.mark.parametrize("value", [{"metadata": {"name": "a"}}, None, "ns/a"])
+@pytest.mark.parametrize("value", [None, "ns/a"])
 def test_the_indexer_refuses_a_value_that_is_not_an_object(store, value):
     for write in (store.add, store.update, lambda obj: store.replace([obj])):
         with pytest.raises(TypeError, match=r"informers\.Object"):

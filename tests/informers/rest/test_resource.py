@@ -365,7 +365,7 @@ def test_a_key_that_could_address_something_else_is_refused(client, call):
     pods = client.resource("v1", "Pod")
     for name in ("a/status", "/", ".", "..", "a%2Fstatus"):
         for key in (ObjectKey("ns", name), ObjectKey(name, "a")):
-            with pytest.raises(InvalidNameError, match=f"Pod name(space)? '{name}': must not"):
+            with pytest.raises(InvalidNameError, match=f"Pod name '{name}': must not|namespace of Pod .* '{name}'"):
                 CALLS_WITH_A_KEY[call](client, pods, key)
     with pytest.raises(ValueError, match="name"):  # it would address the collection
         CALLS_WITH_A_KEY[call](client, pods, ObjectKey("ns", ""))
