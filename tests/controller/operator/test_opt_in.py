@@ -217,7 +217,7 @@ def test_an_async_manages_does_not_make_every_object_opt_in(app: App) -> None:
         return False
 
     with pytest.raises(TypeError, match="the result of manages"):
-        app.reconcile(lambda *_: None, manages=manages)
+        app.reconcile(lambda *_: None, manages=lambda obj: manages(obj))  # the lambda hides that it is async
     gc.collect()  # the warning belongs to this test
     assert not app.get().finalizers
 
