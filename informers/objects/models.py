@@ -8,6 +8,7 @@ imported here.
 from __future__ import annotations
 
 import dataclasses
+import re
 from collections.abc import Iterable, Mapping
 from functools import lru_cache
 from types import SimpleNamespace
@@ -15,7 +16,7 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeAlias, cast
 
 import msgspec
 
-from informers.arguments import checked
+from informers.arguments import checked, expect
 from informers.errors import MalformedObjectError
 from informers.key import Model
 from informers.kinds import GroupVersionKind
@@ -37,7 +38,8 @@ else:
 
 
 KIND = Rule(
-    'a kind (a model class that knows its api_version, or a pair such as ("apps/v1", "Deployment"))',
+    'a kind (a model class, or a pair such as ("apps/v1", "Deployment"); a class of your own needs a class attribute '
+    "api_version)",
     lambda value: _parse_kind(value) is not None,
 )
 Kind: TypeAlias = Annotated[type[Any] | tuple[str, str], KIND]
@@ -101,6 +103,28 @@ def _declared_kind(cls: type[Any]) -> tuple[str, str] | None:
             set_kind(instance := SimpleNamespace())  # a real instance would need all required fields
             return instance.apiVersion, instance.kind
     return None
+
+
+def kind_name(obj: object) -> str:
+    """Return the kind that an object or a model class declares, such as "Pod"; "" if it declares none."""
+    if isinstance(obj, Mapping):
+        kind = obj.get("kind") or ""
+        return "" if kind == "PartialObjectMetadata" else str(kind)
+    cls: Any = obj if isinstance(obj, type) else type(obj)
+    return declared[1] if (declared := _declared_kind(cls)) else ""
+
+
+def expect_field(obj: object, path: str) -> None:
+    """Raise TypeError if `obj` is a model whose class lacks a field, such as "metadata.ownerReferences".
+
+    A model drops the fields that its class lacks. A helper that reads such a field would conclude that it is empty.
+    """
+    section, _, name = path.partition(".")
+    fields = None if isinstance(obj, Mapping) else getattr(obj, section, None)
+    if fields is not None and not isinstance(fields, Mapping):
+        in_snake_case = re.sub(r"[A-Z]", lambda letter: f"_{letter[0].lower()}", name)
+        has_field = hasattr(fields, name) or hasattr(fields, in_snake_case)
+        expect(has_field, "obj", f"a model with a field for {path}, or the untyped object", obj)
 
 
 def from_object(obj: Mapping[str, Any], cls: type[ModelT]) -> ModelT:

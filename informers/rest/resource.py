@@ -20,7 +20,7 @@ from informers.key import KeyLike, ObjectKey, as_key
 from informers.list_watch import ObjectList, WatchStream
 from informers.names import as_namespace, check_name
 from informers.objects.compression import Compression
-from informers.objects.models import OBJECT, ModelT, as_mapping, from_object, to_json
+from informers.objects.models import OBJECT, ModelT, as_mapping, from_object, kind_name, to_json
 from informers.objects.object import Object
 from informers.objects.selectors import FieldRequirement, Fields, Labels
 from informers.objects.source import FieldCache
@@ -670,8 +670,11 @@ class Resource(Generic[ModelT]):
         body: bytes | None = None,
         content_type: str = "application/json",
     ) -> Request:
-        key = as_key(key)
         info = self.info(timeout=deadline.left())
+        # A child often has the name of its owner, so a write with the wrong object would succeed.
+        if verb != "get" and not isinstance(key, str | tuple) and kind_name(key) not in ("", info.kind):
+            raise ValueError(f"key: expected a key or a {info.kind}, got a {kind_name(key)}")
+        key = as_key(key)
         check_key(info, key)
         return Request(verb, info, key.namespace, key.name, subresource or "", query or {}, body, content_type)
 
