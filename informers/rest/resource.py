@@ -616,18 +616,23 @@ class Resource(Generic[ModelT]):
         :param grace_period: seconds that a pod gets to terminate; by default those of its spec
         :param dry_run: let the server check the request and respond as usual, but store nothing
         :param timeout: the total time in seconds; by default the client's
-        :raises ValueError: `namespace` is missing
+        :raises ValueError: `namespace` is missing, or the selectors are given but empty
         """
         deadline = self._deadline(timeout)
         info = self.info(timeout=deadline.left())
         if info.namespaced and not namespace:
             raise ValueError(f"{info.plural} can only be deleted in one namespace at a time: namespace is required")
+        given = {"label_selector": label_selector, "field_selector": field_selector}
+        query = selection(label_selector, field_selector)
+        for argument, selector in given.items():
+            if selector is not None and not query:
+                raise ValueError(f"{argument}: {selector!r} selects every object; to delete them all, pass no selector")
         self._call(
             Request(
                 "deletecollection",
                 info,
                 scope(info, namespace),
-                query=selection(label_selector, field_selector),
+                query=query,
                 body=delete_options(propagation, grace_period, {}, dry_run),
             ),
             deadline.left(),
