@@ -340,9 +340,9 @@ class FieldIndex:
         self.path = path
         self._field = Field(path)
 
-    def __call__(self, obj: Object) -> tuple[str, ...]:
+    def __call__(self, obj: ObjectLike) -> tuple[str, ...]:
         try:
-            return self._field.values(obj.raw)
+            return self._field.values(as_object(obj).raw)
         except (msgspec.MsgspecError, UnicodeDecodeError) as error:
             raise MalformedObjectError(f"{obj!r}: {'.'.join(self.path)}: {error}") from error
 

@@ -12,7 +12,7 @@ from informers.cache.indexer import NAMESPACE_INDEX, Indexer, Keys, Objects, Str
 from informers.errors import ScopeError
 from informers.key import KeyLike, ObjectKey, as_key
 from informers.names import as_namespace, check_scope
-from informers.objects.models import ModelT, from_object
+from informers.objects.models import ModelT, kind_name
 from informers.objects.object import Object
 from informers.objects.selectors import Labels, LabelSelector
 
@@ -54,7 +54,8 @@ class Lister(Generic[ModelT]):
     def typed(self, model: type[T]) -> Lister[T]:
         """Return a lister of the same cache that returns models. Each read decodes new ones, which may be changed.
 
-        Its methods raise `MalformedObjectError` if an object does not match the class.
+        Its methods raise `MalformedObjectError` if an object does not match the class, and TypeError if the class
+        declares another kind.
 
         :param model: see `Object.decode`
         """
@@ -80,7 +81,7 @@ class Lister(Generic[ModelT]):
         obj = self._find(as_key(key))
         for observer in self._observers:
             observer([] if obj is None else [obj])
-        return None if obj is None else from_object(obj, self._model)
+        return None if obj is None else self._as_model(obj)
 
     def list(self, *, selector: Labels = None, namespace: str | None = None) -> builtins.list[ModelT]:
         """Return the cached objects.
@@ -151,4 +152,11 @@ class Lister(Generic[ModelT]):
     def _decode(self, objects: Objects) -> builtins.list[Any]:
         for observer in self._observers:
             observer(objects)
-        return objects if self._model is Object else [obj.decode(self._model) for obj in objects]
+        return objects if self._model is Object else [self._as_model(obj) for obj in objects]
+
+    def _as_model(self, obj: Object) -> Any:
+        if self._model is Object:
+            return obj
+        if (wanted := kind_name(self._model)) and (found := kind_name(obj)) not in ("", wanted):
+            raise TypeError(f"model: expected a class for {found}, got one for {wanted}")
+        return obj.decode(self._model)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from informers import Event
-from informers.objects.models import ObjectLike, as_object
+from informers.objects.models import ObjectLike, as_object, expect_field
 from pysedna.controller.children.marks import PAUSED
 
 
@@ -13,7 +13,9 @@ def is_paused(obj: ObjectLike) -> bool:
     `Manager.reconciler` and `Manager.task` check this. A function of `Manager.controller` has to call it.
 
     :param obj: as a lister or a client returns it
+    :raises TypeError: `obj` is a model whose class has no field for annotations
     """
+    expect_field(obj, "metadata.annotations")
     return str(as_object(obj).annotations.get(PAUSED, "false")).lower() != "false"
 
 

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any, Literal
 
 from informers.arguments import checked
-from informers.objects.models import ObjectLike, as_mapping
+from informers.objects.models import ObjectLike, as_mapping, expect_field
 
 Fields = Mapping[str, Any]
 
@@ -63,8 +63,12 @@ def readiness(obj: ObjectLike) -> Readiness:
     Readiness(state='InProgress', message='it is not bound to a volume')
 
     :param obj: an `informers.Object`, a model or a dict, with apiVersion and kind, as the API server returns it
+    :raises TypeError: `obj` is a model of a custom kind whose status has no field for conditions
     """
-    obj = as_mapping(obj)
+    given, obj = obj, as_mapping(obj)
+    group = _text(obj, "apiVersion").rpartition("/")[0]
+    if "." in group and not group.endswith(".k8s.io"):  # a custom kind
+        expect_field(given, "status.conditions")
     if _text(_part(obj, "metadata"), "deletionTimestamp"):
         return _in_progress("it is being deleted")
     status = _part(obj, "status")
@@ -75,7 +79,6 @@ def readiness(obj: ObjectLike) -> Readiness:
             return _in_progress(_explain(condition))
         if _is_true(condition) and condition.get("type") == "Stalled":
             return _failed(_explain(condition))
-    group = _text(obj, "apiVersion").rpartition("/")[0]
     return _RULES.get((group, _text(obj, "kind")), _other)(obj, status)
 
 

@@ -12,7 +12,7 @@ from typing import Any
 
 from informers import Event, LabelSelector, Object, ObjectKey
 from informers.arguments import checked
-from informers.objects.models import Kind, ObjectLike, as_object, kind_of
+from informers.objects.models import Kind, ObjectLike, as_object, expect_field, kind_of
 from informers.objects.selectors import Labels
 
 Predicate = Callable[[Event], bool]
@@ -117,6 +117,7 @@ def owners(
     wanted = kind_of(kind).group, kind_of(kind).kind
 
     def map_to_owners(obj: ObjectLike) -> list[ObjectKey]:
+        expect_field(obj, "metadata.ownerReferences")
         obj = as_object(obj)
         namespace = "" if cluster_scoped else obj.namespace
         return [

@@ -13,7 +13,7 @@ from typing import Any, Literal, TypeVar
 
 from informers import AlreadyExistsError, ConflictError, GroupVersionKind, NotFoundError, Object, ObjectKey, Resource
 from informers.arguments import checked, expect
-from informers.objects.models import ModelT, ObjectLike, as_mapping, as_object, from_object, to_json
+from informers.objects.models import ModelT, ObjectLike, as_mapping, as_object, expect_field, from_object, to_json
 from pysedna.controller.errors import OwnershipConflict
 from pysedna.controller.reconcile.caches import CacheMiss, get_live
 from pysedna.controller.reconcile.guarded_backend import GuardedBackend
@@ -281,7 +281,5 @@ def _with_all_finalizers(obj: ObjectLike, finalizer: str) -> Object:
     stored = as_object(obj)
     if not stored.resource_version:
         raise ValueError(f"obj: expected an object that was read, but {stored.key} has no metadata.resourceVersion")
-    if not isinstance(obj, Mapping):
-        has_field = isinstance(obj.metadata, Mapping) or hasattr(obj.metadata, "finalizers")
-        expect(has_field, "obj", "a model with a field for metadata.finalizers", obj)
+    expect_field(obj, "metadata.finalizers")
     return stored
