@@ -14,6 +14,7 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
 from typing import Self, get_args
 
@@ -32,6 +33,8 @@ from informers.record.correlator import (
 )
 from informers.redaction import redact
 from informers.rest.client import Client
+from workqueue.arguments import not_coroutine
+from workqueue.clock import validate_seconds
 from workqueue.fork import after_fork
 
 _log = logging.getLogger(__name__)
@@ -67,8 +70,11 @@ class EventRecorder:
         :param reason: a CamelCase word for programs
         :param message: a sentence for people; credentials are removed from it (`informers.redaction`)
         :param log: whether to log it too, unless it is rate limited; False if the caller has done that
-        :raises ValueError: `obj` has no kind or name
+        :raises ValueError: `obj` has no kind or name, or `reason` is empty
         """
+        if not reason:
+            raise ValueError('reason: expected a word such as "Created", got ""')
+        message = message.encode(errors="backslashreplace").decode()  # a file name may have bytes that JSON lacks
         involved = involved_object(as_mapping(obj))
         self._submit(EventRecord(self.component, involved, type, reason, redact(message), log))
 
@@ -111,7 +117,7 @@ class EventBroadcaster:
         if size < 1:
             raise ValueError(f"size: expected at least 1, got {size}")
         self._events = client.resource("v1", "Event")
-        self._on_result = on_result or (lambda result: None)
+        self._on_result = on_result
         self._queue: queue.Queue[EventRecord | None] = queue.Queue()
         self._slots = {type: threading.Semaphore(size) for type in TYPES}  # Normal events cannot crowd out warnings
         self._correlator = Correlator(host=host)
@@ -172,13 +178,23 @@ class EventBroadcaster:
 
         :param timeout: seconds to spend on writing; the call returns at most half a second later
         """
-        self._flush_until = time.monotonic() + timeout
+        self._flush_until = time.monotonic() + validate_seconds(timeout)
         self._stopping.set()
         self._queue.put(None)  # wakes the thread
         if self._thread.ident is not None:
             self._thread.join(timeout + 0.5)
-        # The thread may have ended without taking the None that was meant to wake it.
-        return not self._thread.is_alive() and not any(self._queue.queue)
+        unwritten = self._take_queued()
+        for event in unwritten:
+            self._drop(event, "the time to write it has run out")
+        return not self._thread.is_alive() and not unwritten
+
+    def _take_queued(self) -> list[EventRecord]:
+        events = []
+        with suppress(queue.Empty):
+            while True:
+                events.append(self._queue.get_nowait())
+        self._queue.put(None)  # the thread may not have been woken yet
+        return [event for event in events if event is not None]
 
     def _run(self) -> None:
         while True:
@@ -192,19 +208,19 @@ class EventBroadcaster:
                 self._handle(event)
             except Exception:  # noqa: BLE001 - one bad event must not end all later ones
                 _log.exception("could not record an event")
-                self._on_result("failed")
+                self._count("failed")
 
     def _handle(self, event: EventRecord) -> None:
         stamp = rfc3339(time.time())
         write = self._correlator.correlate(event, now=time.monotonic(), stamp=stamp, suffix=f"{time.time_ns():x}")
         if write is None:
-            self._on_result("held_back")
+            self._count("held_back")
             return
         if event.log:
             _log_event(event, repeated=write.patch is not None)
         for attempt in range(TRIES):
             try:
-                self._on_result(self._write(write))
+                self._count(self._write(write))
                 return
             except InformersError as error:
                 if not getattr(error, "retriable", False) or self._give_up(attempt):
@@ -233,14 +249,21 @@ class EventBroadcaster:
         return attempt + 1 >= TRIES or self._stopping.wait(RETRY_SECONDS * share)
 
     def _report(self, write: Write, error: InformersError) -> None:
-        self._on_result("failed")
+        self._count("failed")
         # A namespace that is being deleted accepts no new events; this is expected.
         ending = isinstance(error, ForbiddenError) and error.has_cause("NamespaceTerminating")
         level = logging.DEBUG if ending else logging.WARNING
         _log.log(level, "could not write event %s/%s: %s", write.namespace, write.name, error)
 
+    def _count(self, result: str) -> None:
+        try:
+            if self._on_result is not None:
+                not_coroutine(self._on_result(result), "on_result")
+        except Exception:  # noqa: BLE001 - the user's function must not end the thread that writes the events
+            _log.exception("on_result raised an exception")
+
     def _drop(self, event: EventRecord, why: str) -> None:
-        self._on_result("dropped")
+        self._count("dropped")
         # One warning is enough: thousands of new objects can fill the queue for minutes.
         level = logging.DEBUG if self._dropping else logging.WARNING
         self._dropping = True

@@ -75,3 +75,34 @@ def test_the_fake_recorder_keeps_recorded_events(subject: Object) -> None:
     assert recorder.events[0].key == subject.key
     assert len(recorder.take()) == 2
     assert recorder.events == []
+
+
+ABOUT = {"kind": "ConfigMap", "metadata": {"name": "one", "namespace": "ns", "uid": "u"}}
+
+
+def test_an_exception_in_on_result_stops_no_later_event() -> None:
+    client = FakeClient()
+    broadcaster = EventBroadcaster(client, on_result=lambda result: 1 / 0)
+    for reason in ("First", "Second"):
+        broadcaster.recorder("tester").event(ABOUT, "Normal", reason, "x")
+    broadcaster.start()
+    assert broadcaster.stop(20)
+    assert len(client.stored("v1", "Event")) == 2
+
+
+def test_events_that_are_still_queued_when_the_time_has_run_out_are_reported_as_dropped() -> None:
+    results: list[str] = []
+    broadcaster = EventBroadcaster(FakeClient(), on_result=results.append)
+    for reason in ("First", "Second"):
+        broadcaster.recorder("tester").event(ABOUT, "Normal", reason, "x")
+    assert not broadcaster.stop(0)
+    assert results == ["dropped", "dropped"]
+
+
+def test_a_message_that_is_not_valid_unicode_is_written() -> None:
+    client = FakeClient()
+    broadcaster = EventBroadcaster(client)
+    broadcaster.recorder("tester").event(ABOUT, "Warning", "Unreadable", "cannot open a\udc80")
+    broadcaster.start()
+    assert broadcaster.stop(20)
+    assert [event["message"] for event in client.stored("v1", "Event")] == ["cannot open a\\udc80"]
