@@ -6,7 +6,8 @@ call the same functions on a manager that never runs, so they know the same kind
 """
 
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, redirect_stdout
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -111,17 +112,24 @@ def _set_up(entry: "EntryPoint", manager: "Manager") -> None:
     from pysedna.sedna.jobs import JobOptions
 
     setup = _load(entry)
-    try:
+    with _code_of_plugin(entry, "set up"):
         setup(manager, options=JobOptions(), sink=NullSink())
-    except Exception as error:  # a plug-in may raise anything
-        raise Failure(f"controller {entry.name} ({entry.value}) cannot be set up: {error}") from error
 
 
 def _load(entry: "EntryPoint") -> Setup:
-    try:
+    with _code_of_plugin(entry, "loaded"):
         setup: Any = entry.load()
-    except Exception as error:  # a foreign module may raise anything on import, and its name is what helps
-        raise Failure(f"controller {entry.name} ({entry.value}) cannot be loaded: {error}") from error
     if not callable(setup):
         raise Failure(f"controller {entry.name}: {entry.value} is not a function")
     return setup  # type: ignore[no-any-return]
+
+
+@contextmanager
+def _code_of_plugin(entry: "EntryPoint", action: str) -> Iterator[None]:
+    """Keep what a plug-in prints out of the command's output, and turn its exception or exit into a Failure."""
+    try:
+        with redirect_stdout(sys.stderr):
+            yield
+    except (Exception, SystemExit) as error:
+        reason = f"it exits with {error.code!r}" if isinstance(error, SystemExit) else error
+        raise Failure(f"controller {entry.name} ({entry.value}) cannot be {action}: {reason}") from error

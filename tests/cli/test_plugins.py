@@ -38,6 +38,8 @@ spec:
   template: {spec: {containers: [{name: main, image: "infer:1"}]}}
 """
 BROKEN = {
+    "cannot be loaded: it exits with 0": "import sys; sys.exit(0)",
+    "cannot be set up: it exits with 0": "import sys\ndef setup(manager, **_): sys.exit(0)",
     "cannot be loaded: No module named 'absent'": "import absent",
     "cannot be set up: setup cannot send requests": "def setup(manager, **_): manager.client.resources()",
 }
@@ -81,6 +83,13 @@ def test_crds_prints_the_definition_of_a_plug_in_in_the_category_of_sedna(instal
     printed = printed_crds()
     assert list(printed) == [*KINDS, "BatchInferenceJob"]
     assert all(each["spec"]["names"]["categories"] == ["sedna"] for each in printed.values())
+
+
+def test_what_a_plug_in_prints_does_not_end_up_among_the_definitions(install: Install) -> None:
+    install(SOURCE + "print('loaded')")
+    result = run("crds")
+    assert result.stdout.startswith(("---", "apiVersion"))
+    assert "loaded" in result.stderr
 
 
 def test_crds_warns_of_a_kind_of_job_without_a_definition(install: Install) -> None:
