@@ -178,7 +178,7 @@ def rule_for(annotation: Any) -> Rule:
     if getattr(origin, "_is_protocol", False):
         return _protocol(origin)
     if isinstance(origin, type):
-        return Rule(_a(_class_name(origin)), lambda value: isinstance(value, origin))
+        return Rule(_a(_class_name(origin)), lambda value: isinstance(value, origin) or _is_mock(value))
     return ANYTHING
 
 
@@ -255,10 +255,15 @@ def _protocol(protocol: type[Any]) -> Rule:
     def accepts(value: object) -> bool:
         if isinstance(value, type) or not all(hasattr(value, name) for name in members):
             return False
-        return all(_can_call(getattr(value, name), *method) for name, method in methods.items())
+        return _is_mock(value) or all(_can_call(getattr(value, name), *method) for name, method in methods.items())
 
     shown = ", ".join(f"{name}()" for name in methods) or ", ".join(members)
     return Rule(f"{_a(protocol.__name__)} (an instance with {shown})", accepts)
+
+
+def _is_mock(value: object) -> bool:
+    """Whether `value` comes from `unittest.mock`. In a user's unit test, a mock may stand for any instance."""
+    return any(cls.__module__ == "unittest.mock" for cls in type(value).__mro__)
 
 
 def _method(function: Callable[..., Any]) -> tuple[int, list[str], Any]:
