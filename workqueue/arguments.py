@@ -245,7 +245,20 @@ def _callback(parameters: Any, result: Any) -> Rule:
     expected = "a function" if _may_return(result, _ASYNC_RESULTS) else "a non-async function"
     if count is not None:
         expected += f" of ({', '.join(map(_type_name, parameters))})" if count else " without arguments"
-    return Rule(expected, lambda value: _can_call(value, count, (), result))
+    return Rule(expected, lambda value: _can_call(value, count, (), result) and not _is_factory(value, result))
+
+
+def _is_factory(function: Any, result: Any) -> bool:
+    """Whether `function` makes a callback instead of being one, as in ``predicates=[field_changed]``."""
+    if isinstance(function, type):
+        return result in (None, NoneType)  # the instance would be thrown away
+    if not inspect.isfunction(function) or result in (Any, object) or _may_return(result, [abc.Callable]):
+        return False
+    try:
+        returned = _evaluate(inspect.signature(function).return_annotation, function)
+    except Exception:  # noqa: BLE001 - the annotation is the user's, and need not be valid at run time
+        return False
+    return get_origin(returned) is abc.Callable
 
 
 def _protocol(protocol: type[Any]) -> Rule:
