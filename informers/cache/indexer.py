@@ -20,6 +20,7 @@ from informers.key import KeyLike, ObjectKey, as_key
 from informers.objects.field import Field
 from informers.objects.models import ObjectLike, as_object
 from informers.objects.object import Object, share_key
+from informers.objects.selectors import split_path
 from informers.redaction import brief_repr
 
 NAMESPACE_INDEX = "namespace"
@@ -364,9 +365,9 @@ def field_index(path: str | Sequence[str]) -> IndexFunction:
 
     :param path: the names from the outermost one, joined by dots; or a sequence, for names that contain dots, such as
         ``("metadata", "labels", "app.kubernetes.io/name")``
-    :raises ValueError: the path or one of its names is empty
+    :raises ValueError: the path or one of its names is empty, or it is written with brackets or slashes
     """
-    names = tuple(path.split(".")) if isinstance(path, str) else tuple(path)
+    names = split_path(path) if isinstance(path, str) else tuple(path)
     if not names or not all(names):
         raise ValueError(f"invalid field path: {path!r}")
     return FieldIndex(names)

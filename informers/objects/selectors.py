@@ -9,7 +9,8 @@ immutable. Reference: Kubernetes documentation, "Labels and Selectors" and "Fiel
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, Literal, TypeAlias
 
@@ -34,6 +35,15 @@ _EXPRESSION_OPERATORS: Mapping[str, LabelOperator] = {
     "Exists": "exists",
     "DoesNotExist": "!",
 }
+
+
+@contextmanager
+def _naming(argument: str) -> Iterator[None]:
+    """Begin the message of a SelectorError with the name of the argument."""
+    try:
+        yield
+    except SelectorError as error:
+        raise SelectorError(f"{argument}: {error}") from None
 
 
 def _check_key(key: str) -> None:
@@ -154,17 +164,16 @@ class LabelSelector:
         if selector is None:
             return _EVERYTHING
         if isinstance(selector, str):
-            return cls.parse(selector)
+            with _naming(argument):
+                return cls.parse(selector)
         try:
             data = to_json(selector)
         except TypeError:
             expected = 'a selector such as "app=web", {"app": "web"} or {"matchLabels": {"app": "web"}}'
             raise TypeError(f"{argument}: expected {expected}, got {brief_repr(selector)}") from None
         are_labels = not any(key in data for key in ("matchLabels", "matchExpressions"))
-        try:
+        with _naming(argument):
             return cls.from_dict({"matchLabels": data} if are_labels else data)
-        except SelectorError as error:
-            raise SelectorError(f"{argument}: {error}") from None
 
     @classmethod
     @checked
@@ -348,7 +357,8 @@ class FieldSelector:
         :raises TypeError: it is something else
         """
         expect(isinstance(selector, Fields), argument, 'a selector such as "spec.nodeName=edge-1"', selector)
-        return selector if isinstance(selector, FieldSelector) else cls.parse(selector or "")
+        with _naming(argument):
+            return selector if isinstance(selector, FieldSelector) else cls.parse(selector or "")
 
     @classmethod
     @checked
@@ -398,6 +408,14 @@ class FieldSelector:
 
 Labels: TypeAlias = LabelSelector | str | Mapping[str, Any] | Any | None  # models have no common base class
 Fields: TypeAlias = FieldSelector | str | None
+
+
+def split_path(path: str) -> tuple[str, ...]:
+    """Return the names in a path such as "spec.nodeName". Raises ValueError if the path would never find a field."""
+    names = tuple(path.split("."))
+    if not all(names) or "[" in path or "/" in names[0]:
+        raise ValueError(f'path: expected names joined by dots, such as "spec.size", got {path!r}')
+    return names
 
 
 def field_text(obj: Mapping[str, Any], path: str) -> str:

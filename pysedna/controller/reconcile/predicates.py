@@ -13,7 +13,7 @@ from typing import Any
 from informers import Event, LabelSelector, Object, ObjectKey
 from informers.arguments import checked
 from informers.objects.models import Kind, ObjectLike, as_object, expect_field, kind_of
-from informers.objects.selectors import Labels
+from informers.objects.selectors import Labels, split_path
 
 Predicate = Callable[[Event], bool]
 
@@ -43,11 +43,9 @@ def field_changed(path: str) -> Predicate:
     ``LabelChangedPredicate``, ``AnnotationChangedPredicate`` or ``ResourceVersionChangedPredicate``.
 
     :param path: names joined by dots, such as "status.phase"
-    :raises ValueError: a name in `path` is empty
+    :raises ValueError: a name in `path` is empty, or it is written with brackets or slashes
     """
-    names = path.split(".")
-    if not all(names):
-        raise ValueError(f'path: expected names joined by dots, such as "spec.size", got {path!r}')
+    names = split_path(path)
 
     def read(obj: Object) -> Any:
         value: Any = obj
