@@ -38,7 +38,7 @@ from leaderelection.metrics import ElectorMetricsProvider
 from leaderelection.release_watcher import ReleaseWatcher
 from leaderelection.reporter import Reporter, describe
 from workqueue.arguments import not_coroutine
-from workqueue.clock import Clock
+from workqueue.clock import Clock, validate_seconds
 from workqueue.fork import after_fork
 
 if TYPE_CHECKING:
@@ -177,6 +177,7 @@ class LeaderElector:
         :param tolerance: seconds to allow after the lease has expired
         :raises NotRenewed: the lease expired more than `tolerance` seconds ago
         """
+        validate_seconds(tolerance, "tolerance")
         leadership = self._leadership
         if leadership is None or not self._working:
             return

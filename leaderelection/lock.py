@@ -7,6 +7,7 @@ candidates take over right after a release.
 
 from __future__ import annotations
 
+import re
 import threading
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
@@ -20,6 +21,7 @@ from informers.errors import (
     ConflictError,
     ForbiddenError,
     InformersError,
+    InvalidNameError,
     KindNotFoundError,
     NotFoundError,
     RequestTimeout,
@@ -31,7 +33,7 @@ from informers.errors import (
     UnauthorizedError,
 )
 from informers.key import KeyLike, ObjectKey, as_key
-from informers.names import check_name, check_namespace
+from informers.names import check_namespace
 from informers.objects.timestamps import format_micro_time, parse_micro_time
 from informers.rest.client import Client
 from informers.transport.urgency import urgent
@@ -307,9 +309,14 @@ class MemoryLock(Lock):
         return self._record
 
 
+_NAME_PART = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?")  # of a DNS subdomain, RFC 1123
+
+
 def check_lease_key(key: ObjectKey, argument: str) -> None:
     """Raise ValueError unless a Lease can have this key. With a wrong key, a candidate would try for ever."""
     if not key.namespace:
         raise ScopeError(f"{argument}: expected a namespace and a name, such as default/my-lease, got {str(key)!r}")
     check_namespace(key.namespace, f"namespace of {argument}")
-    check_name(f"name of {argument}", key.name)
+    if not all(map(_NAME_PART.fullmatch, key.name.split("."))) or len(key.name) > 253:
+        expected = "at most 253 lower-case letters, digits, '-' and '.'"
+        raise InvalidNameError(f"name of {argument}: expected {expected}, got {key.name!r}")

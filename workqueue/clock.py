@@ -60,6 +60,12 @@ def validate_delay(seconds: float, argument: str) -> float:
     return seconds
 
 
+def validate_time_limit(seconds: float | None, argument: str) -> None:
+    """Raise ValueError unless `seconds` is above 0, or None for no limit. With 0, every attempt would time out."""
+    if seconds is not None and not seconds > 0:
+        raise ValueError(f"{argument} must be above 0, not {seconds!r}")
+
+
 class MonotonicClock(Clock):
     """The machine's monotonic clock (`time.monotonic`). It stops while the machine is suspended."""
 

@@ -150,6 +150,7 @@ class ItemExponentialFailureRateLimiter(_PerItemRateLimiter[T]):
     :param base_delay: seconds, at least 0
     :param max_delay: seconds, finite
     :param clock: measures how long items have been idle
+    :raises ValueError: a delay is negative or infinite
     """
 
     @checked
@@ -173,6 +174,7 @@ class ItemFastSlowRateLimiter(_PerItemRateLimiter[T]):
     :param slow_delay: seconds before each later retry
     :param max_fast_attempts: how many retries are fast
     :param clock: measures how long items have been idle
+    :raises ValueError: a number is negative
     """
 
     @checked
@@ -181,6 +183,8 @@ class ItemFastSlowRateLimiter(_PerItemRateLimiter[T]):
     ) -> None:
         validate_delay(fast_delay, "fast_delay")
         validate_delay(slow_delay, "slow_delay")
+        if max_fast_attempts < 0:
+            raise ValueError(f"max_fast_attempts: expected at least 0, got {max_fast_attempts}")
         self._fast = float(fast_delay)
         self._slow = float(slow_delay)
         self._max_fast_attempts = max_fast_attempts

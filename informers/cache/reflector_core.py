@@ -32,6 +32,8 @@ class ReflectorConfig:
     memory of a page, which matters if objects are very large, but doubles the CPU time of client and server.
 
     `backoff` sets the waits between retries. It does not apply while connections are refused.
+
+    :raises ValueError: `page_size` is negative
     """
 
     page_size: int = 500
@@ -50,6 +52,10 @@ class ReflectorConfig:
     _credentials_cap: float = 5.0  # the longest backoff while a certificate or token is rejected, as during a rotation
     _resume_cap: float = 10.0  # the longest backoff before a watch is resumed
     _max_retry_after: float = 300.0
+
+    def __post_init__(self) -> None:
+        if self.page_size < 0:
+            raise ValueError(f"page_size: expected a number of objects, or 0 for one piece, got {self.page_size}")
 
 
 _CONSISTENT = ""

@@ -58,7 +58,7 @@ from informers.objects.models import ObjectLike, as_object
 from informers.objects.object import Object
 from informers.objects.resource_version import has_reached
 from informers.redaction import redact_record
-from workqueue.clock import Clock, Deadline, MonotonicClock, validate_delay
+from workqueue.clock import Clock, Deadline, MonotonicClock, validate_delay, validate_time_limit
 from workqueue.fork import after_fork
 
 _log = logging.getLogger(__name__)
@@ -120,6 +120,7 @@ class SharedInformer:
         clock: Clock | None = None,
         random: Callable[[], float] | None = None,
     ) -> None:
+        validate_time_limit(request_timeout, "request_timeout")
         by_namespace: Mapping[str, ListWatch] | None = source if isinstance(source, Mapping) else None
         sources: dict[str | None, ListWatch] = {**by_namespace} if by_namespace is not None else {None: source}  # type: ignore[dict-item]
         if not sources:

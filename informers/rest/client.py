@@ -28,7 +28,7 @@ from informers.transport.impersonation import Impersonation
 from informers.transport.kubeconfig import KubeconfigSource
 from informers.transport.official import ApiClientSource
 from informers.transport.transport import RequestTrace, Transport
-from workqueue.clock import validate_seconds
+from workqueue.clock import validate_seconds, validate_time_limit
 
 if TYPE_CHECKING:
     from kubernetes.client import ApiClient
@@ -80,6 +80,7 @@ class Client:
     def __init__(
         self, backend: Backend, *, timeout: float | None = 30.0, managed_fields: bool = False, compress: bool = True
     ) -> None:
+        validate_time_limit(timeout, "timeout")
         self._backend = backend
         self._timeout = timeout
         self._managed_fields = managed_fields

@@ -189,9 +189,12 @@ class Resource(Generic[ModelT]):
         :param metadata_only: fetch the objects without spec, data and status
         :param timeout: the total time in seconds; by default the client's
         :raises ExpiredError: the version or token is too old
+        :raises ValueError: `limit` is negative
         """
         if metadata_only:
             self._require_untyped("metadata_only")
+        if limit is not None and limit < 0:
+            raise ValueError(f"limit: expected a number of objects, or None for all, got {limit}")
         deadline = self._deadline(timeout)
         query = selection(label_selector, field_selector)
         query |= query_of(
@@ -587,8 +590,12 @@ class Resource(Generic[ModelT]):
         :param timeout: the total time in seconds; by default the client's
         :raises ConflictError: it has another uid or version
         :raises NotFoundError: it does not exist
+        :raises ValueError: `uid` or `resource_version` is empty, or `key` is an object of another kind
         """
         deadline = self._deadline(timeout)
+        for argument, value in (("uid", uid), ("resource_version", resource_version)):
+            if value == "":
+                raise ValueError(f'{argument}: expected that of the object, or None for no precondition, got ""')
         preconditions = query_of(uid=uid, resourceVersion=resource_version)
         body = delete_options(propagation, grace_period, preconditions, dry_run)
         deleted = self._fetch(self._request("delete", key, None, deadline, body=body), deadline)

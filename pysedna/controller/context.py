@@ -26,6 +26,7 @@ from pysedna.controller.reconcile.caches import CacheMiss, get_live
 from pysedna.controller.reconcile.runtime import Lifespan, Values, value_of
 from pysedna.controller.reconcile.seen_secrets import SECRET
 from workqueue import Clock
+from workqueue.clock import validate_seconds
 
 T = TypeVar("T")
 
@@ -83,6 +84,8 @@ class Context:
         recorder: EventRecorder | None = None,
         lifespans: Values | None = None,
     ) -> None:
+        if deadline is not None:
+            validate_seconds(deadline, "deadline")
         given = {"stop": stop, "clock": clock, "recorder": recorder, "lifespans": lifespans}
         options: dict[str, Any] = {name: value for name, value in given.items() if value is not None}
         self._bind(Attempt(client, gate=gate, deadline=deadline, **options))

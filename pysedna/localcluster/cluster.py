@@ -79,6 +79,8 @@ class LocalCluster:
             "stall": stall,
         }
         _check_control_plane(control_plane, self._options)
+        if not 0 <= port <= 65535:
+            raise ValueError(f"port: expected a number from 0 to 65535, got {port}")
         self._real = control_plane == "real"
         self._with_controllers = controllers
         self._nodes = _check_node_names(nodes)

@@ -11,7 +11,7 @@ _BACKLOG = 2048
 def parse_address(text: str) -> tuple[str, int]:
     """Parse `host:port`, with an IPv6 host in brackets, or without a host for all addresses. Raises ValueError."""
     host, colon, port = text.rpartition(":")
-    if not colon or not port.isdigit() or int(port) > 65535:
+    if not colon or "/" in host or not port.isdigit() or int(port) > 65535:
         raise ValueError(f"expected an address such as 127.0.0.1:8080, got {text!r}")
     return host.removeprefix("[").removesuffix("]"), int(port)
 

@@ -58,7 +58,13 @@ class LeaderElection:
     sharded: bool = False
 
     def __post_init__(self) -> None:
-        check_lease_key(as_key(self.lock), "lock")
+        try:
+            key = as_key(self.lock)
+        except ValueError as error:
+            raise ValueError(f"lock: {error}") from None
+        check_lease_key(key, "lock")
+        if self.identity == "":
+            raise ValueError('identity: expected the name of this replica, or None to generate one, got ""')
 
 
 def new_identity() -> str:

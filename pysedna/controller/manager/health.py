@@ -106,7 +106,10 @@ class HealthServer:
         registry: CollectorRegistry,
         pages: dict[str, Page] | None = None,
     ) -> None:
-        self._host, self._port = parse_address(address)
+        try:
+            self._host, self._port = parse_address(address)
+        except ValueError as error:
+            raise ValueError(f"http: {error}") from None
         self._groups = groups
         self._registry = registry
         self._pages: Mapping[str, Page] = ChainMap({"/metrics": self._metrics}, {} if pages is None else pages)

@@ -145,7 +145,7 @@ class Manager:
     :param registry: for Prometheus metrics, by default a new one; two managers cannot share one
     :param reflector_config: how the caches list, watch and retry
     :param clock: for queues and the deadlines of reconciles; monotonic time by default
-    :raises ValueError: `resync` is negative
+    :raises ValueError: `name` is empty, `http` is not an address, or `resync` is negative
     """
 
     @checked
@@ -164,6 +164,8 @@ class Manager:
         clock: Clock | None = None,
     ) -> None:
         validate_delay(resync, "resync")
+        if not name:
+            raise ValueError('name: expected a name such as "shop", got ""')
         self.client = client
         self.name = name
         self.registry = registry if registry is not None else CollectorRegistry()

@@ -55,7 +55,7 @@ from pysedna.controller.reconcile.resync import Resync
 from pysedna.controller.reconcile.runtime import Runtime
 from pysedna.controller.reconcile.watches import LOW_PRIORITY, Watch, describe, event_handler, own_key
 from workqueue import Clock, ShutDown, Statistics, WorkQueue
-from workqueue.clock import validate_delay, validate_seconds
+from workqueue.clock import validate_delay, validate_seconds, validate_time_limit
 
 if TYPE_CHECKING:
     from informers import Client
@@ -151,8 +151,7 @@ class Controller:
         validate_delay(min_interval, "min_interval")
         if workers < 1:
             raise ValueError(f"workers must be at least 1, not {workers}")
-        if timeout is not None and timeout <= 0:
-            raise ValueError(f"timeout must be above 0 seconds or None, not {timeout}")
+        validate_time_limit(timeout, "timeout")
         self.name = name
         self.needs_leadership = needs_leadership
         self.queue = queue
