@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any, Literal
 
+from informers.arguments import checked
 from informers.errors import (
     ConnectionReset,
     ExpiredError,
@@ -84,6 +85,7 @@ class FakeListWatch(ListWatch):
     :param clock: measures the timeouts of watches
     """
 
+    @checked
     def __init__(
         self,
         objects: Iterable[Mapping[str, Any]] = (),

@@ -158,6 +158,10 @@ class FakeBackend:
         verb = "update" if verb == "replace" else verb
         if verb not in (*_VERBS, "*"):
             raise ValueError(f"unknown verb {verb!r}: expected {', '.join(_VERBS)} or *")
+        if kind != "*" and not kind[:1].isupper():
+            raise ValueError(f'kind: expected a kind such as "Pod", or *, got {kind!r}')
+        if times < 1:
+            raise ValueError(f"times: expected at least 1, got {times}")
         with self.changed:
             self._failures.append(_Failure(verb, kind, error, times, applied))
 
@@ -200,7 +204,11 @@ class FakeBackend:
 
     def resolve(self, api_version: str, *, kind: str = "", plural: str = "", timeout: float | None) -> ResourceInfo:
         """See `Backend.resolve`."""
-        return _info(self.kind(api_version, kind or plural))
+        info = _info(self.kind(api_version, kind or plural))
+        if kind and kind != info.kind:  # a real server's discovery would not find it either
+            message = f"{kind} is the plural; the kind is {info.kind}"
+            raise KindNotFoundError(message, verb="discover", resource=f"{kind} in {api_version}")
+        return info
 
     def resources(self, timeout: float | None) -> list[ResourceInfo]:
         """See `Backend.resources`."""

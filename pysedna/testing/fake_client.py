@@ -101,7 +101,7 @@ class FakeClient(Client):
         :param error: what the requests raise
         :param times: how many requests fail
         :param applied: the request takes effect, and only its response is lost
-        :raises ValueError: the verb is unknown
+        :raises ValueError: the verb is unknown, `kind` is a plural, or `times` is below 1
         """
         self._fake.fail_next(verb, kind, error, times=times, applied=applied)
 
