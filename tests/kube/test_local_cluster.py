@@ -138,5 +138,5 @@ def test_missing_programs_are_reported_in_one_line_with_the_remedy(arguments: li
 
 
 def test_an_unknown_control_plane_is_refused() -> None:
-    with pytest.raises(ValueError, match='expected "embedded" or "real", got \'kind\''):
+    with pytest.raises(ValueError, match="expected 'embedded' or 'real', got 'kind'"):
         LocalCluster(control_plane="kind")

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -127,7 +128,7 @@ def test_update_keeps_labels_annotations_and_members_it_does_not_know() -> None:
 def test_missing_or_invalid_lease_fields_count_as_unset(spec: dict[str, Any], expected: Record) -> None:
     # An API server refuses some of these today, and so does a FakeClient.
     leases = SimpleNamespace(get=lambda key, timeout: Object.from_dict(lease(**spec)))
-    seen = LeaseLock(SimpleNamespace(resource=lambda *kind: leases), KEY).get(1)
+    seen = LeaseLock(Mock(resource=lambda *kind: leases), KEY).get(1)
     assert seen is not None
     assert replace(seen, version=Version("", "")) == expected
 

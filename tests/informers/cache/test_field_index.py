@@ -44,7 +44,7 @@ def test_a_non_string_value_is_an_error_that_names_object_and_field(spec):
 
 @pytest.mark.parametrize("path", ["", ".", "spec.", ".spec", (), ("spec", "")])
 def test_a_path_with_empty_names_is_refused(path):
-    with pytest.raises(ValueError, match="invalid field path"):
+    with pytest.raises(ValueError, match=r"invalid field path|path: expected names joined by dots"):
         field_index(path)
 
 

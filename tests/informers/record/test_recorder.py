@@ -63,7 +63,7 @@ def test_a_refused_event_is_logged_unless_the_namespace_is_terminating(
 
 
 def test_a_type_that_does_not_exist_is_refused(subject: Object) -> None:
-    with pytest.raises(ValueError, match="Normal or Warning, not 'Error'"):
+    with pytest.raises(ValueError, match="type: expected 'Normal' or 'Warning', got 'Error'"):
         FakeRecorder().event(subject, "Error", "X", "y")
 
 

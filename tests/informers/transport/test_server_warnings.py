@@ -55,5 +55,5 @@ def test_a_response_may_have_more_warnings_than_python_allows_headers(serve, con
 
 
 def test_a_failing_hook_does_not_fail_the_request(serve, connect, caplog):
-    assert connect(serve(warn("a")), on_warning=int).raw("POST", "/") == b""
+    assert connect(serve(warn("a")), on_warning=lambda text: int(text)).raw("POST", "/") == b""
     assert "on_warning raised" in caplog.text

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -62,8 +63,7 @@ class Node:
     def __init__(self, pods: Pods, options: NodeOptions) -> None:
         self.now = 1_800_000_000.0
         self.runner = PodRunner(pods, frozenset({"n1"}), options, now=lambda: self.now)  # type: ignore[arg-type]
-        client: Any = pods
-        self.context = Context(client)
+        self.context = Context(Mock(wrap=pods.wrap))
 
     def sync(self, after: float = 0.0) -> Result | None:
         self.now += after
