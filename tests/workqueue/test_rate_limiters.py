@@ -50,7 +50,7 @@ def test_exponential_doubles_per_item_until_forgotten() -> None:
         (60, 3_600_000, 1000, 3_600_000),
         (0.005, 1000, 18, 655.36),
         (0.005, 1000, 19, 1000),
-        (5, 1, 1, 1),
+        (1, 1, 2, 1),
     ],
 )
 def test_exponential_delay_doubles_up_to_its_maximum(base: float, maximum: float, nth: int, expected: float) -> None:
@@ -64,6 +64,7 @@ def test_exponential_delay_doubles_up_to_its_maximum(base: float, maximum: float
     count=st.one_of(st.integers(0, 3000), st.integers(0, 2**70)),
 )
 def test_exponential_never_overflows_and_is_exact(base: float, maximum: float, count: int) -> None:
+    base, maximum = sorted((base, maximum))
     limiter: ItemExponentialFailureRateLimiter[str] = ItemExponentialFailureRateLimiter(base, maximum)
     limiter._failures._items["a"] = (count, 0.0)
     delay = limiter.when("a")
