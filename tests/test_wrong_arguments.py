@@ -121,12 +121,12 @@ SLIPS: list[tuple[Any, dict[str, Any], dict[str, list[Any]]]] = [
     (
         workqueue.ItemExponentialFailureRateLimiter,
         {"base_delay": 1, "max_delay": 2},
-        {"base_delay": DELAY, "max_delay": DELAY},
+        {"base_delay": [*DELAY, 1000], "max_delay": DELAY},
     ),
     (
         workqueue.ItemFastSlowRateLimiter,
         {"fast_delay": 1, "slow_delay": 2, "max_fast_attempts": 1},
-        {"fast_delay": DELAY, "max_fast_attempts": [*COUNT, -1]},
+        {"fast_delay": [*DELAY, 10], "max_fast_attempts": [*COUNT, -1]},
     ),
     (workqueue.WithMaxWaitRateLimiter, {"limiter": LIMITER, "max_delay": 1}, {"limiter": [[LIMITER], 1]}),
     (ObjectKey.parse, {"text": "a/b"}, {"text": [None, ("a", "b")]}),

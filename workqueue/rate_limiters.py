@@ -150,13 +150,15 @@ class ItemExponentialFailureRateLimiter(_PerItemRateLimiter[T]):
     :param base_delay: seconds, at least 0
     :param max_delay: seconds, finite
     :param clock: measures how long items have been idle
-    :raises ValueError: a delay is negative or infinite
+    :raises ValueError: a delay is negative or infinite, or `base_delay` is above `max_delay`
     """
 
     @checked
     def __init__(self, base_delay: float, max_delay: float, *, clock: Clock | None = None) -> None:
         validate_delay(base_delay, "base_delay")
         validate_delay(max_delay, "max_delay")
+        if base_delay > max_delay:
+            raise ValueError(f"base_delay: expected at most max_delay ({max_delay}), got {base_delay}")
         self._base = float(base_delay)
         self._max = float(max_delay)
         super().__init__(2 * self._max, clock)
@@ -174,7 +176,7 @@ class ItemFastSlowRateLimiter(_PerItemRateLimiter[T]):
     :param slow_delay: seconds before each later retry
     :param max_fast_attempts: how many retries are fast
     :param clock: measures how long items have been idle
-    :raises ValueError: a number is negative
+    :raises ValueError: a number is negative, or `fast_delay` is above `slow_delay`
     """
 
     @checked
@@ -183,6 +185,8 @@ class ItemFastSlowRateLimiter(_PerItemRateLimiter[T]):
     ) -> None:
         validate_delay(fast_delay, "fast_delay")
         validate_delay(slow_delay, "slow_delay")
+        if fast_delay > slow_delay:
+            raise ValueError(f"fast_delay: expected at most slow_delay ({slow_delay}), got {fast_delay}")
         if max_fast_attempts < 0:
             raise ValueError(f"max_fast_attempts: expected at least 0, got {max_fast_attempts}")
         self._fast = float(fast_delay)
