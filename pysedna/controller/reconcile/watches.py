@@ -12,7 +12,7 @@ from typing import Any, cast
 
 from informers import Event, EventType, FieldSelector, LabelSelector, Object, ObjectKey, Reason
 from informers.arguments import checked, expect
-from informers.key import KeyLike, as_key
+from informers.key import as_key
 from informers.names import Namespaces, as_namespaces
 from informers.objects.models import Kind, kind_of
 from informers.objects.selectors import Fields, Labels
@@ -24,7 +24,7 @@ ALL_NAMESPACES = ""  # as metav1.NamespaceAll
 LOW_PRIORITY = -100
 _BULK_PRIORITY = -50  # after single changes, but before the objects that have probably not changed
 _FEW_KEYS = 10  # an event that maps to more keys is bulk work
-Map = Callable[[Object], Iterable[KeyLike]]
+Map = Callable[[Object], Iterable[ObjectKey]]  # not KeyLike: a single string would be an iterable of those
 
 
 @checked
