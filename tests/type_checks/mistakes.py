@@ -78,7 +78,8 @@ def use_client(client: Client, informers: SharedInformerFactory) -> None:
     client.resource("Pod")  # mistake: no API version
     pods.replace(core.Secret())  # mistake: another kind
     pods.apply(Pod())  # mistake: no field manager
-    pods.delete(pods.get("default/web"))  # mistake: it takes a key
+    pods.delete(pods.get("default/web"))
+    pods.delete(Pod().spec)  # mistake: it takes a key, or the object that has the key
     pods.delete("default/web", propagation="foreground")  # mistake: the API spells it "Foreground"
     client.resource("v1", "Pod").get("default/web")["spec"] = {}  # mistake: an Object is immutable
 
