@@ -67,6 +67,7 @@ class Relay:
         self._recorder = recorder
         self._targets: dict[ObjectKey, dict[Address, list[Address]]] = {}
         self._servers: dict[Address, asyncio.Task[None]] = {}
+        self._connections: set[asyncio.Task[Any]] = set()
         self._turns = itertools.count()
 
     def services_of(self, pod: Object) -> Iterable[ObjectKey]:
@@ -101,6 +102,11 @@ class Relay:
             if slots.locked():
                 writer.transport.abort()
                 return
+            # The event loop holds tasks only weakly. After the client has stopped sending, nothing else refers to this
+            # task, and the garbage collector would end the connection before the pod has answered.
+            if task := asyncio.current_task():
+                self._connections.add(task)
+                task.add_done_callback(self._connections.discard)
             behind = self._targets.get(key, {}).get(address) or []
             first = next(self._turns) % max(len(behind), 1)
             with closing(writer):
