@@ -25,8 +25,8 @@ from pysedna.cli import cli
 from pysedna.cli.edge_options import EdgeOptions
 from pysedna.cli.plugins import load_controllers
 from pysedna.controller import LeaderElection, Manager
+from pysedna.controller.loop.metrics import ProcessRegistry
 from pysedna.controller.rbac.permission import policy_rules
-from pysedna.controller.reconcile.metrics import ProcessRegistry
 from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge import HostPaths

@@ -12,7 +12,7 @@ from informers.objects.object import Object
 from informers.objects.unknown_fields import apply_changes
 from informers.objects.views import Json
 from pysedna.admission.review import Handler, Request, Response, allow, deny, patch
-from pysedna.controller.reconcile.runtime import Values
+from pysedna.controller.loop.runtime import Values
 from pysedna.controller.webhooks.request import AdmissionRequest, Denial
 from pysedna.controller.webhooks.webhook import Webhook
 

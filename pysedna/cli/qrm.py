@@ -157,8 +157,8 @@ def command(
 
     from informers.metrics import PrometheusEventMetrics
     from informers.record import EventBroadcaster
+    from pysedna.controller.loop.metrics import CollectorRegistry
     from pysedna.controller.manager.health import Check, HealthServer
-    from pysedna.controller.reconcile.metrics import CollectorRegistry
     from qrm.eviction.manager import EvictionManager
     from qrm.eviction.memory import MemoryMeter
     from qrm.metrics import AgentMetrics, EvictionMetrics

@@ -74,8 +74,8 @@ def command(
 
     from pysedna.admission import Certificate
     from pysedna.admission.server import AdmissionServer
+    from pysedna.controller.loop.metrics import CollectorRegistry
     from pysedna.controller.manager.health import HealthServer
-    from pysedna.controller.reconcile.metrics import CollectorRegistry
     from qrm.webhook import Rules, manifests
     from qrm.webhook.manifests import NAME
 

@@ -27,14 +27,9 @@ from pysedna.controller.errors import (
     TemporaryError,
     TerminalError,
 )
-from pysedna.controller.manager.election import LeaderElection
-from pysedna.controller.manager.health import Response
-from pysedna.controller.manager.manager import Manager
-from pysedna.controller.manager.runnables import Runnable
-from pysedna.controller.rbac.permission import Permission, rbac_manifests
-from pysedna.controller.reconcile.async_client import AsyncClient, AsyncResource
-from pysedna.controller.reconcile.controller import Controller, ControllerStatus
-from pysedna.controller.reconcile.predicates import (
+from pysedna.controller.loop.async_client import AsyncClient, AsyncResource
+from pysedna.controller.loop.controller import Controller, ControllerStatus
+from pysedna.controller.loop.predicates import (
     Predicate,
     all_of,
     any_of,
@@ -45,9 +40,14 @@ from pysedna.controller.reconcile.predicates import (
     owned_by,
     owners,
 )
-from pysedna.controller.reconcile.references import named_by
-from pysedna.controller.reconcile.result import Result
-from pysedna.controller.reconcile.watches import ALL_NAMESPACES, LOW_PRIORITY, CacheOptions, Owns, Watch, every_object
+from pysedna.controller.loop.references import named_by
+from pysedna.controller.loop.result import Result
+from pysedna.controller.loop.watches import ALL_NAMESPACES, LOW_PRIORITY, CacheOptions, Owns, Watch, every_object
+from pysedna.controller.manager.election import LeaderElection
+from pysedna.controller.manager.health import Response
+from pysedna.controller.manager.manager import Manager
+from pysedna.controller.manager.runnables import Runnable
+from pysedna.controller.rbac.permission import Permission, rbac_manifests
 from pysedna.controller.reconciler import Reconcile, Reconciler
 from pysedna.controller.tasks import TaskContext
 from pysedna.controller.util.conditions import set_condition

@@ -20,11 +20,11 @@ from informers.record import EventRecorder
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.result import Child, Children
 from pysedna.controller.errors import ControllerError
-from pysedna.controller.reconcile.async_client import AsyncClient, on_thread
-from pysedna.controller.reconcile.attempt import Attempt, Gate
-from pysedna.controller.reconcile.caches import CacheMiss, get_live
-from pysedna.controller.reconcile.runtime import Lifespan, Values, value_of
-from pysedna.controller.reconcile.seen_secrets import SECRET
+from pysedna.controller.loop.async_client import AsyncClient, on_thread
+from pysedna.controller.loop.attempt import Attempt, Gate
+from pysedna.controller.loop.caches import CacheMiss, get_live
+from pysedna.controller.loop.runtime import Lifespan, Values, value_of
+from pysedna.controller.loop.seen_secrets import SECRET
 from workqueue import Clock
 from workqueue.clock import validate_seconds
 

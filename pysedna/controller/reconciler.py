@@ -9,8 +9,8 @@ from typing import Protocol, cast
 from informers import ObjectKey
 from informers.arguments import expect
 from pysedna.controller.context import Context, context_of
-from pysedna.controller.reconcile.attempt import Attempt
-from pysedna.controller.reconcile.result import Result
+from pysedna.controller.loop.attempt import Attempt
+from pysedna.controller.loop.result import Result
 
 ReconcileResult = Result | None | Awaitable[Result | None]
 ReconcileFunction = Callable[[ObjectKey, Context], ReconcileResult]

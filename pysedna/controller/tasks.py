@@ -21,11 +21,11 @@ from informers.objects.models import from_object
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.context import Context
 from pysedna.controller.errors import TemporaryError
-from pysedna.controller.reconcile.attempt import Attempt
-from pysedna.controller.reconcile.caches import Cache, get_live
-from pysedna.controller.reconcile.controller import KeyFilter
-from pysedna.controller.reconcile.result import Ending, Requeue, Result, decide
-from pysedna.controller.reconcile.runtime import Runtime
+from pysedna.controller.loop.attempt import Attempt
+from pysedna.controller.loop.caches import Cache, get_live
+from pysedna.controller.loop.controller import KeyFilter
+from pysedna.controller.loop.result import Ending, Requeue, Result, decide
+from pysedna.controller.loop.runtime import Runtime
 from pysedna.controller.util.changes import content_of
 from workqueue.rate_limiters import exponential_delay
 

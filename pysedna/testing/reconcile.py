@@ -8,9 +8,9 @@ from informers import Client, InformersError, KeyLike
 from informers.arguments import checked
 from informers.key import as_key
 from pysedna.controller import Manager, Result
+from pysedna.controller.loop.controller import run_once
+from pysedna.controller.loop.runtime import Values
 from pysedna.controller.manager.manager import use_stand_ins
-from pysedna.controller.reconcile.controller import run_once
-from pysedna.controller.reconcile.runtime import Values
 from pysedna.controller.tasks import ObjectTasks
 from pysedna.testing.permissions import AccessLog
 

@@ -11,8 +11,8 @@ from informers import Client
 from informers.arguments import checked
 from informers.names import Namespaces
 from pysedna.controller import LeaderElection, Manager
+from pysedna.controller.loop.runtime import Values
 from pysedna.controller.manager.manager import use_stand_ins
-from pysedna.controller.reconcile.runtime import Values
 from pysedna.testing.permissions import AccessLog
 
 

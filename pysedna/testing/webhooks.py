@@ -19,8 +19,8 @@ from informers.objects.models import ObjectLike, as_mapping
 from informers.objects.views import Json
 from informers.rest.client import Client
 from pysedna.controller import Manager
+from pysedna.controller.loop.runtime import Values
 from pysedna.controller.manager.manager import runtime_of, use_stand_ins
-from pysedna.controller.reconcile.runtime import Values
 from pysedna.controller.webhooks.configurations import (
     API_VERSION,
     MUTATING,

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from informers import Client, ForbiddenError, InformersError, LabelSelector, Object
 from informers.objects.timestamps import unix_time
 from pysedna.controller.children.readiness import Readiness
-from pysedna.controller.reconcile.attempt import Attempt
+from pysedna.controller.loop.attempt import Attempt
 from pysedna.pod_problems import (
     CRASH_LOOP,
     container_statuses,

@@ -15,7 +15,7 @@ from informers.objects.views import Json
 from pysedna.controller.children import jobs
 from pysedna.controller.children.marks import ChildId, Owner, without_marks
 from pysedna.controller.children.order import CRD
-from pysedna.controller.reconcile.watches import Owns
+from pysedna.controller.loop.watches import Owns
 
 Address = tuple[str, str]  # where to look, usually a namespace, and a name
 _ANYWHERE, _NAMESPACES = "*", "/"

@@ -23,7 +23,7 @@ from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.replacement import CLAIM, STATEFUL_SET, misfit, shrinkage, size, storage
 from pysedna.controller.children.writer import ChildWriter
 from pysedna.controller.errors import TemporaryError
-from pysedna.controller.reconcile.caches import get_live
+from pysedna.controller.loop.caches import get_live
 
 _POLL_SECONDS = 10.0  # pods are not watched, and not every change of one shows in the status of its StatefulSet
 

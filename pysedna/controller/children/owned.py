@@ -17,9 +17,9 @@ from pysedna.controller.children.marks import Owner
 from pysedna.controller.children.order import CRD
 from pysedna.controller.children.pause import pause_changed
 from pysedna.controller.children.retention import Stored
-from pysedna.controller.reconcile.caches import Cache
-from pysedna.controller.reconcile.predicates import all_of, any_of
-from pysedna.controller.reconcile.watches import Owns, Watch
+from pysedna.controller.loop.caches import Cache
+from pysedna.controller.loop.predicates import all_of, any_of
+from pysedna.controller.loop.watches import Owns, Watch
 from pysedna.kinds import TRAITS
 
 

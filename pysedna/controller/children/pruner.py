@@ -17,8 +17,8 @@ from pysedna.controller.children.result import Outcome
 from pysedna.controller.children.retention import Retention, Stored
 from pysedna.controller.children.writer import ChildWriter, Engine
 from pysedna.controller.errors import Cancelled
-from pysedna.controller.reconcile.attempt import Attempt
-from pysedna.controller.reconcile.caches import get_live
+from pysedna.controller.loop.attempt import Attempt
+from pysedna.controller.loop.caches import get_live
 
 _NOT_DESIRED, _OWNER_DELETED = "it is no longer desired", "its owner is being deleted"
 _OPTED_OUT = "its owner has opted out"

@@ -14,7 +14,7 @@ from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.readiness import Readiness, readiness
 from pysedna.controller.children.retries import FailedWrite
 from pysedna.controller.errors import TemporaryError
-from pysedna.controller.reconcile.watches import Owns
+from pysedna.controller.loop.watches import Owns
 
 T = TypeVar("T")
 

@@ -15,7 +15,7 @@ from pysedna.controller.children.marks import ChildId, Owner, Relation
 from pysedna.controller.children.order import CRD, Wave, defined_kind, is_custom_group, wave_of, waves
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.result import Outcome
-from pysedna.controller.reconcile.watches import Owns
+from pysedna.controller.loop.watches import Owns
 
 KEEP, _HELM_POLICY = KEEP_ANNOTATIONS = ("pysedna.io/keep", "helm.sh/resource-policy")
 _NAMESPACE = ("", "Namespace")

@@ -17,7 +17,7 @@ from typing import Literal, NamedTuple
 from informers import InformersError, ObjectKey
 from pysedna.controller.children.marks import ChildId, Owner
 from pysedna.controller.errors import TemporaryError
-from pysedna.controller.reconcile.request_pool import RunAll, Task
+from pysedna.controller.loop.request_pool import RunAll, Task
 from workqueue import Clock
 
 FIRST_DELAY, LONGEST_DELAY = 1.0, 60.0

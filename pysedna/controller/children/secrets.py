@@ -17,7 +17,7 @@ from pysedna.controller.children import fields, marks, plan
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.marks import ChildId, Owner
 from pysedna.controller.children.result import Outcome
-from pysedna.controller.reconcile.watches import Owns
+from pysedna.controller.loop.watches import Owns
 
 
 def is_generated(owns: Owns) -> bool:

@@ -24,11 +24,11 @@ from pysedna.controller.diff.guard import WITHOUT_FLAG
 from pysedna.controller.diff.recording import NEW_VERSION, Entry, Recording
 from pysedna.controller.diff.report import Preview
 from pysedna.controller.errors import ControllerError
+from pysedna.controller.loop.attempt import Attempt
+from pysedna.controller.loop.controller import Controller
+from pysedna.controller.loop.seen_secrets import SECRET
 from pysedna.controller.manager.manager import Manager, runtime_of
 from pysedna.controller.operator.reconciler import ObjectReconciler
-from pysedna.controller.reconcile.attempt import Attempt
-from pysedna.controller.reconcile.controller import Controller
-from pysedna.controller.reconcile.seen_secrets import SECRET
 from pysedna.controller.tasks import ObjectTasks
 
 _SYNC_SECONDS = 120.0

@@ -39,6 +39,14 @@ from pysedna.controller.errors import (
     RunnableFailed,
     ShutdownTimeout,
 )
+from pysedna.controller.loop.caches import Cache
+from pysedna.controller.loop.controller import Controller, Handler, KeyFilter
+from pysedna.controller.loop.metrics import CollectorRegistry, ControllerMetrics
+from pysedna.controller.loop.predicates import Predicate, owners
+from pysedna.controller.loop.references import NamedBy
+from pysedna.controller.loop.request_pool import RequestPool
+from pysedna.controller.loop.runtime import Lifespan, Runtime, Values, value_of
+from pysedna.controller.loop.watches import CacheOptions, Owns, Watch, every_object, own_key, to_all_keys
 from pysedna.controller.manager.catch_up import CatchUpMonitor, WhenCurrent
 from pysedna.controller.manager.election import Campaign, LeaderElection
 from pysedna.controller.manager.health import Check, HealthServer, Page
@@ -53,14 +61,6 @@ from pysedna.controller.rbac.declarations import Permit, controller_permits, dec
 from pysedna.controller.rbac.permission import Permission, without_redundant
 from pysedna.controller.rbac.resources import Definition, Resources
 from pysedna.controller.rbac.roles import RolePermit
-from pysedna.controller.reconcile.caches import Cache
-from pysedna.controller.reconcile.controller import Controller, Handler, KeyFilter
-from pysedna.controller.reconcile.metrics import CollectorRegistry, ControllerMetrics
-from pysedna.controller.reconcile.predicates import Predicate, owners
-from pysedna.controller.reconcile.references import NamedBy
-from pysedna.controller.reconcile.request_pool import RequestPool
-from pysedna.controller.reconcile.runtime import Lifespan, Runtime, Values, value_of
-from pysedna.controller.reconcile.watches import CacheOptions, Owns, Watch, every_object, own_key, to_all_keys
 from pysedna.controller.reconciler import KeyReconciler, Reconcile, ReconcileResult, reconcile_function
 from pysedna.controller.tasks import ObjectTasks, TaskContext
 from pysedna.controller.webhooks.conversion import Conversion, check_addition

@@ -16,9 +16,9 @@ from queue import Empty, SimpleQueue
 
 from informers import ObjectKey
 from leaderelection import Assignment, bucket_of
+from pysedna.controller.loop.controller import Controller
+from pysedna.controller.loop.metrics import CollectorRegistry, register_buckets
 from pysedna.controller.manager.election import Campaign
-from pysedna.controller.reconcile.controller import Controller
-from pysedna.controller.reconcile.metrics import CollectorRegistry, register_buckets
 
 _log = logging.getLogger(__name__)
 _POLL = 0.1

@@ -19,6 +19,11 @@ from pysedna.controller.children.owned import OwnedKinds
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.writer import Engine
 from pysedna.controller.errors import TerminalError
+from pysedna.controller.loop.attempt import Attempt
+from pysedna.controller.loop.caches import Cache, get_live
+from pysedna.controller.loop.controller import Controller, KeyFilter
+from pysedna.controller.loop.result import Result
+from pysedna.controller.loop.watches import Watch
 from pysedna.controller.operator import status
 from pysedna.controller.operator.object_events import ObjectEvents
 from pysedna.controller.operator.record import Record
@@ -27,11 +32,6 @@ from pysedna.controller.operator.spec import ReconcilerSpec
 from pysedna.controller.operator.status_writer import StatusWriter
 from pysedna.controller.operator.subject import is_custom
 from pysedna.controller.operator.verdicts import Verdicts
-from pysedna.controller.reconcile.attempt import Attempt
-from pysedna.controller.reconcile.caches import Cache, get_live
-from pysedna.controller.reconcile.controller import Controller, KeyFilter
-from pysedna.controller.reconcile.result import Result
-from pysedna.controller.reconcile.watches import Watch
 from workqueue import Clock
 
 _log = logging.getLogger(__name__)

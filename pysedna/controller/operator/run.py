@@ -21,6 +21,9 @@ from pysedna.controller.children.result import first_unready
 from pysedna.controller.children.writer import Engine
 from pysedna.controller.context import Reconciling, context_of
 from pysedna.controller.errors import Cancelled, ControllerError, TemporaryError, TerminalError
+from pysedna.controller.loop import result as results
+from pysedna.controller.loop.attempt import Attempt
+from pysedna.controller.loop.result import Result
 from pysedna.controller.operator import status
 from pysedna.controller.operator.record import Record
 from pysedna.controller.operator.spec import Function, ReconcilerSpec
@@ -28,9 +31,6 @@ from pysedna.controller.operator.status import Report, Verdict
 from pysedna.controller.operator.status_writer import Change, Draft, Reporter, StatusWriter, is_temporary, status_of
 from pysedna.controller.operator.subject import Subject, UndecodableObject
 from pysedna.controller.operator.verdicts import Verdicts
-from pysedna.controller.reconcile import result as results
-from pysedna.controller.reconcile.attempt import Attempt
-from pysedna.controller.reconcile.result import Result
 from pysedna.controller.util.ownership import write_finalizers
 
 _STATUS_SECONDS = 5.0  # to write the status of a reconcile that has used up its time

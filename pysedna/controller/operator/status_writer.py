@@ -16,10 +16,10 @@ from informers.errors import RequestError
 from informers.objects.timestamps import rfc3339
 from informers.objects.views import Json
 from pysedna.controller.errors import TerminalError
+from pysedna.controller.loop.caches import get_live
+from pysedna.controller.loop.own_versions import OwnVersions
 from pysedna.controller.operator import status
 from pysedna.controller.operator.status import Report
-from pysedna.controller.reconcile.caches import get_live
-from pysedna.controller.reconcile.own_versions import OwnVersions
 from pysedna.controller.util.changes import content_of, merge_patch, rebase, with_changes
 
 _log = logging.getLogger(__name__)

@@ -15,10 +15,10 @@ from informers import FieldSelector, ObjectKey
 from informers.arguments import checked
 from informers.names import Namespaces
 from informers.objects.models import KIND, Kind
+from pysedna.controller.loop.watches import CacheOptions, Owns, Watch
 from pysedna.controller.rbac.permission import VERBS, Permission
 from pysedna.controller.rbac.resources import Resources
 from pysedna.controller.rbac.roles import RolePermit, role_permit
-from pysedna.controller.reconcile.watches import CacheOptions, Owns, Watch
 
 _EVENT = ("v1", "Event")
 _LEASE = ("coordination.k8s.io/v1", "Lease")

@@ -15,8 +15,8 @@ from informers import AlreadyExistsError, ConflictError, GroupVersionKind, NotFo
 from informers.arguments import checked, expect
 from informers.objects.models import ModelT, ObjectLike, as_mapping, as_object, expect_field, from_object, to_json
 from pysedna.controller.errors import OwnershipConflict
-from pysedna.controller.reconcile.caches import CacheMiss, get_live
-from pysedna.controller.reconcile.guarded_backend import GuardedBackend
+from pysedna.controller.loop.caches import CacheMiss, get_live
+from pysedna.controller.loop.guarded_backend import GuardedBackend
 from workqueue.arguments import not_coroutine
 
 T = TypeVar("T")

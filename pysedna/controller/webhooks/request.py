@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Generic, Literal, NamedTuple, TypeVar
 
 from informers.arguments import checked
-from pysedna.controller.reconcile.runtime import Lifespan, Values, value_of
+from pysedna.controller.loop.runtime import Lifespan, Values, value_of
 
 T = TypeVar("T")
 V = TypeVar("V")

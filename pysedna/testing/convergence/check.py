@@ -16,7 +16,7 @@ from informers.arguments import checked
 from informers.extras import needs_extra
 from informers.objects.models import Kind, ObjectLike, kind_of, to_json
 from pysedna.controller import Manager
-from pysedna.controller.reconcile.runtime import Values
+from pysedna.controller.loop.runtime import Values
 from pysedna.testing.convergence import outside
 from pysedna.testing.convergence.coverage import ConvergenceWarning, Coverage
 from pysedna.testing.convergence.scenario import FAULTS, Fault, Scenario, Step

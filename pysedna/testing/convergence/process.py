@@ -19,11 +19,11 @@ from informers import Client, ExpiredError, ObjectKey, WatchEvent, WatchStream
 from informers.rest.decoder import ObjectDecoder
 from informers.rest.request import Backend, Request
 from pysedna.controller import Controller, Manager
+from pysedna.controller.loop.async_client import awaiting_stack
+from pysedna.controller.loop.controller import stepping, tick
+from pysedna.controller.loop.request_pool import RunAll
 from pysedna.controller.manager.manager import use_stand_ins
 from pysedna.controller.operator.reconciler import ObjectReconciler
-from pysedna.controller.reconcile.async_client import awaiting_stack
-from pysedna.controller.reconcile.controller import stepping, tick
-from pysedna.controller.reconcile.request_pool import RunAll
 from pysedna.controller.tasks import ObjectTasks
 from pysedna.testing.convergence.scenario import Scenario, Violation
 from pysedna.testing.fake_backend import FakeBackend, FakeStream

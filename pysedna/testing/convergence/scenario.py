@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from informers.objects.models import Kind
     from informers.objects.views import Json
     from pysedna.controller import Manager
-    from pysedna.controller.reconcile.runtime import Values
+    from pysedna.controller.loop.runtime import Values
     from pysedna.testing.convergence.states import State
     from pysedna.testing.fake_client import FakeClient
 

@@ -30,8 +30,8 @@ from informers.objects.models import kind_of
 from informers.rest.request import Request
 from pysedna.controller import Cancelled, Controller, CustomResource, Manager, TemporaryError, TerminalError, crd
 from pysedna.controller.children.marks import OWNER_UID
+from pysedna.controller.loop.request_pool import Task, one_by_one
 from pysedna.controller.manager.own_crds import own_crds
-from pysedna.controller.reconcile.request_pool import Task, one_by_one
 from pysedna.testing.convergence import logged, outside, states, survey
 from pysedna.testing.convergence.process import Connection, Crash, Process, user_line
 from pysedna.testing.convergence.scenario import Fault, Raised, Run, Scenario, StepRecord, Violation

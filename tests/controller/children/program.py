@@ -7,7 +7,7 @@ from typing import Any, cast
 from informers import Client
 from informers.rest.request import Backend, Request
 from pysedna.controller import Controller, Manager
-from pysedna.controller.reconcile.controller import stepping, tick
+from pysedna.controller.loop.controller import stepping, tick
 from pysedna.testing import FakeClient, FakeRecorder
 from pysedna.testing.convergence.process import Connection
 from pysedna.testing.fake_client import backend_of

@@ -10,7 +10,7 @@ from informers.errors import RequestTimeout
 from pysedna.controller import Context, FailedWrite, TemporaryError
 from pysedna.controller.children.marks import ChildId, Owner
 from pysedna.controller.children.retries import Request, Retries
-from pysedna.controller.reconcile.request_pool import one_by_one
+from pysedna.controller.loop.request_pool import one_by_one
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import APP, MAP, SECRET, App, Json, child
 from workqueue.testing import FakeClock

@@ -24,7 +24,7 @@ from informers import AlreadyExistsError, ObjectKey, Resource, ServiceUnavailabl
 from informers.rest.request import Request
 from pysedna.apiserver.store import Event
 from pysedna.controller import Controller
-from pysedna.controller.reconcile.request_pool import one_by_one
+from pysedna.controller.loop.request_pool import one_by_one
 from pysedna.testing.convergence.process import Connection, Crash, Process
 from pysedna.testing.convergence.scenario import Scenario, StepRecord
 from pysedna.testing.convergence.world import SimulatedClock, World

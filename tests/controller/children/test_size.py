@@ -12,7 +12,7 @@ from pysedna.controller.children.marks import ChildId, Owner
 from pysedna.controller.children.plan import CHANGED, Write
 from pysedna.controller.children.result import Children, Outcome
 from pysedna.controller.children.retries import Request, Retries
-from pysedna.controller.reconcile.request_pool import one_by_one
+from pysedna.controller.loop.request_pool import one_by_one
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import APP, MAP, POD, App, child, pod_spec
 from workqueue.testing import FakeClock

@@ -12,8 +12,8 @@ from informers.errors import ForbiddenError
 from informers.record.recorder import MESSAGE_LIMIT, RECENT
 from leaderelection import Config
 from pysedna.controller import LeaderElection, Manager
+from pysedna.controller.loop.metrics import CollectorRegistry
 from pysedna.controller.manager.health import HealthServer, Response
-from pysedna.controller.reconcile.metrics import CollectorRegistry
 from pysedna.testing import FakeClient
 from tests.support.cluster import Cluster
 from tests.support.http import http_get

@@ -26,7 +26,7 @@ from pysedna.controller import (
     Watch,
     every_object,
 )
-from pysedna.controller.reconcile.attempt import Attempt
+from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.tasks import ObjectTasks
 from pysedna.testing import FakeClient, reconcile_once
 from tests.support.managers import RunManager

@@ -15,9 +15,9 @@ from pysedna.controller.children.owned import OwnedKinds
 from pysedna.controller.children.plan import body_of
 from pysedna.controller.children.retention import Stored, deletion_order, to_finalize
 from pysedna.controller.children.writer import Engine
-from pysedna.controller.reconcile.attempt import Attempt
-from pysedna.controller.reconcile.caches import Cache
-from pysedna.controller.reconcile.watches import own_key
+from pysedna.controller.loop.attempt import Attempt
+from pysedna.controller.loop.caches import Cache
+from pysedna.controller.loop.watches import own_key
 from pysedna.testing import FakeClient, reconcile_once
 from tests.support.waiting import TIMEOUT
 from tests.support.widgets import widget, widget_definition

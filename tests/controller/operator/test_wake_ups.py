@@ -9,7 +9,7 @@ import pytest
 from informers import Client, RequestTimeout, SharedInformer
 from pysedna.controller import CacheOptions, Context, Controller, Manager, Result, TemporaryError, generation_changed
 from pysedna.controller.children.marks import CONTROLLER
-from pysedna.controller.reconcile.controller import stepping
+from pysedna.controller.loop.controller import stepping
 from pysedna.testing import FakeClient
 from pysedna.testing.convergence.process import Connection
 from pysedna.testing.fake_client import backend_of

@@ -14,7 +14,7 @@ import pytest
 from informers import ObjectKey, yaml
 from informers.errors import KindNotFoundError, ServiceUnavailableError
 from pysedna.controller import Controller, Manager
-from pysedna.controller.reconcile.metrics import exposition
+from pysedna.controller.loop.metrics import exposition
 from pysedna.sedna.edge import Key, disconnections, layer
 from pysedna.sedna.edge.identity import AnyClient, Identity
 from pysedna.sedna.edge.layer import LEADER_LABEL, EdgeLayer, point_service

@@ -22,7 +22,7 @@ from informers.cache.failure import FailureKind
 from informers.errors import ExpiredError, InformersError
 from informers.rest.request import Request
 from pysedna.controller import Cancelled, Manager
-from pysedna.controller.reconcile.controller import stepping
+from pysedna.controller.loop.controller import stepping
 from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.jobs import JobOptions
 from pysedna.testing import FakeClient

@@ -13,8 +13,8 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from informers.objects.timestamps import rfc3339
+from pysedna.controller.loop.metrics import CollectorRegistry
 from pysedna.controller.manager.health import HealthServer
-from pysedna.controller.reconcile.metrics import CollectorRegistry
 from pysedna.sedna.status.snapshot import (
     Condition,
     ControllerLoad,

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from prometheus_client import REGISTRY, CollectorRegistry, Counter, Gauge, Histogram, Metric
 from prometheus_client.exposition import choose_encoder
 
-from pysedna.controller.reconcile.result import Decision, Ending
+from pysedna.controller.loop.result import Decision, Ending
 
 __all__ = ["CollectorRegistry", "ControllerMetrics", "ProcessRegistry", "exposition"]
 

@@ -12,8 +12,8 @@ from opentelemetry.trace import Span, StatusCode, Tracer
 
 from informers import ObjectKey
 from informers.errors import describe_exception
-from pysedna.controller.reconcile.attempt import Attempt
-from pysedna.controller.reconcile.result import Ending, Result, decide
+from pysedna.controller.loop.attempt import Attempt
+from pysedna.controller.loop.result import Ending, Result, decide
 
 
 def traced(

@@ -13,8 +13,8 @@ import pytest
 from informers import ObjectKey
 from pysedna.controller import Context, Controller, Manager, NotLeading, Result, RunnableFailed, ShutdownTimeout
 from pysedna.controller.context import context_of
-from pysedna.controller.reconcile.attempt import Attempt
-from pysedna.controller.reconcile.event_loop import EventLoop
+from pysedna.controller.loop.attempt import Attempt
+from pysedna.controller.loop.event_loop import EventLoop
 from pysedna.testing import FakeClient
 from tests.support.managers import RunManager
 from tests.support.waiting import TIMEOUT, eventually

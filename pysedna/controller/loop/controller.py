@@ -45,15 +45,15 @@ from informers.redaction import redact, redact_record
 from informers.tracing import configured_tracer
 from leaderelection import NotLeading, bucket_of
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
-from pysedna.controller.reconcile.attempt import Attempt, Gate, ReconcileLog
-from pysedna.controller.reconcile.caches import Cache
-from pysedna.controller.reconcile.metrics import ControllerMetrics
-from pysedna.controller.reconcile.own_writes import OwnWrites
-from pysedna.controller.reconcile.request_pool import RunAll, one_by_one
-from pysedna.controller.reconcile.result import Decision, Ending, Requeue, Result, decide
-from pysedna.controller.reconcile.resync import Resync
-from pysedna.controller.reconcile.runtime import Runtime
-from pysedna.controller.reconcile.watches import LOW_PRIORITY, Watch, describe, event_handler, own_key
+from pysedna.controller.loop.attempt import Attempt, Gate, ReconcileLog
+from pysedna.controller.loop.caches import Cache
+from pysedna.controller.loop.metrics import ControllerMetrics
+from pysedna.controller.loop.own_writes import OwnWrites
+from pysedna.controller.loop.request_pool import RunAll, one_by_one
+from pysedna.controller.loop.result import Decision, Ending, Requeue, Result, decide
+from pysedna.controller.loop.resync import Resync
+from pysedna.controller.loop.runtime import Runtime
+from pysedna.controller.loop.watches import LOW_PRIORITY, Watch, describe, event_handler, own_key
 from workqueue import Clock, ShutDown, Statistics, WorkQueue
 from workqueue.clock import validate_delay, validate_seconds, validate_time_limit
 
@@ -380,7 +380,7 @@ class Controller:
         attempt = self._attempt(key, stop, f"{self._id_prefix}{number:012x}")
         if (tracer := configured_tracer()) is None:
             return self._run_and_requeue(key, attempt)
-        from pysedna.controller.reconcile.tracing import traced
+        from pysedna.controller.loop.tracing import traced
 
         return traced(tracer, self._run_and_requeue, key, attempt, controller=self.name, kind=self.kind[1])
 

@@ -13,7 +13,7 @@ import pytest
 from informers import ForbiddenError, Object, ObjectKey, ReflectorConfig
 from informers.kinds import CRD, NODE, SECRET, SERVICE
 from pysedna.controller import ALL_NAMESPACES, CacheOptions, Context, Manager, Owns, Watch, create_or_update, named_by
-from pysedna.controller.reconcile.controller import tick
+from pysedna.controller.loop.controller import tick
 from pysedna.testing import FakeClient
 from tests.support.http import http_get
 from tests.support.managers import RunningManager

@@ -16,8 +16,8 @@ from informers.key import as_key
 from informers.names import Namespaces, as_namespaces
 from informers.objects.models import Kind, kind_of
 from informers.objects.selectors import Fields, Labels
-from pysedna.controller.reconcile.predicates import Predicate
-from pysedna.controller.reconcile.references import NamedBy
+from pysedna.controller.loop.predicates import Predicate
+from pysedna.controller.loop.references import NamedBy
 from workqueue.arguments import not_coroutine
 
 ALL_NAMESPACES = ""  # as metav1.NamespaceAll

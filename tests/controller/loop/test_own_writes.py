@@ -10,9 +10,9 @@ import pytest
 
 from informers import GroupVersionKind, Indexer, InformerStopped, Object, ObjectKey, Timeout, WatchEvent, WatchStream
 from pysedna.controller import CacheOptions, Cancelled, Context, Manager, Result, owner_reference
-from pysedna.controller.reconcile.attempt import Attempt
-from pysedna.controller.reconcile.caches import Cache
-from pysedna.controller.reconcile.own_writes import OwnWrites
+from pysedna.controller.loop.attempt import Attempt
+from pysedna.controller.loop.caches import Cache
+from pysedna.controller.loop.own_writes import OwnWrites
 from pysedna.testing import FakeClient
 from tests.controller.builders import make_object
 from tests.support.managers import RunManager

@@ -18,9 +18,9 @@ from typing import TYPE_CHECKING, Any
 from informers import ObjectKey
 from informers.record import EventRecorder
 from pysedna.controller.errors import Cancelled
-from pysedna.controller.reconcile.caches import Cache, CachedReader
-from pysedna.controller.reconcile.guarded_backend import GuardedBackend, OnWrite, WritesInFlight
-from pysedna.controller.reconcile.request_pool import RunAll, one_by_one
+from pysedna.controller.loop.caches import Cache, CachedReader
+from pysedna.controller.loop.guarded_backend import GuardedBackend, OnWrite, WritesInFlight
+from pysedna.controller.loop.request_pool import RunAll, one_by_one
 from workqueue import Clock, MonotonicClock
 
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ import pytest
 from informers import Client, ObjectKey, ResourceInfo
 from leaderelection import NotLeading
 from pysedna.controller import Cancelled, Context
-from pysedna.controller.reconcile.attempt import Attempt
+from pysedna.controller.loop.attempt import Attempt
 from pysedna.testing import FakeClient
 from workqueue.testing import FakeClock
 

@@ -15,7 +15,7 @@ from informers.objects.source import FieldCache
 from informers.rest.decoder import ObjectDecoder
 from informers.rest.request import Backend, Command, CommandResult, Request
 from pysedna.controller.errors import Cancelled
-from pysedna.controller.reconcile.caches import CachedReader
+from pysedna.controller.loop.caches import CachedReader
 
 _decode = ObjectDecoder(cache=FieldCache(1 << 16)).object  # each response is read only at once
 

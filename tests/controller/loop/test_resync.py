@@ -21,8 +21,8 @@ from pysedna.controller import (
     Watch,
     every_object,
 )
-from pysedna.controller.reconcile.controller import stepping, tick
-from pysedna.controller.reconcile.resync import Resync
+from pysedna.controller.loop.controller import stepping, tick
+from pysedna.controller.loop.resync import Resync
 from pysedna.testing import FakeClient
 from pysedna.testing.convergence.process import Connection
 from pysedna.testing.fake_client import backend_of

@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 
 from leaderelection import NotLeading
 from pysedna.controller.errors import Cancelled, ControllerError
-from pysedna.controller.reconcile.attempt import Attempt
+from pysedna.controller.loop.attempt import Attempt
 
 T = TypeVar("T")
 

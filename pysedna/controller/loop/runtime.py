@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 from pysedna.controller.errors import ControllerError
 
 if TYPE_CHECKING:
-    from pysedna.controller.reconcile.event_loop import EventLoop
+    from pysedna.controller.loop.event_loop import EventLoop
 
 T = TypeVar("T")
 Lifespan = Callable[[Any], AbstractContextManager[T] | AbstractAsyncContextManager[T]]
@@ -44,7 +44,7 @@ class Runtime:
 
     def loop(self) -> EventLoop:
         """Return the event loop, which is started on first use."""
-        from pysedna.controller.reconcile.event_loop import EventLoop  # here, because few controllers need asyncio
+        from pysedna.controller.loop.event_loop import EventLoop  # here, because few controllers need asyncio
 
         with self._loop_lock:
             if self._loop is None:

@@ -15,7 +15,7 @@ from functools import partial
 
 from informers import InformerStopped, Object, ObjectKey, SharedInformer, Timeout
 from informers.objects.resource_version import is_number
-from pysedna.controller.reconcile.caches import Cache
+from pysedna.controller.loop.caches import Cache
 from workqueue.fork import after_fork
 
 _log = logging.getLogger(__name__)

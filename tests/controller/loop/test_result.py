@@ -6,7 +6,7 @@ import pytest
 
 from informers.errors import ConflictError
 from pysedna.controller import Cancelled, NotLeading, Result, TemporaryError, TerminalError
-from pysedna.controller.reconcile.result import Decision, Ending, Requeue, decide
+from pysedna.controller.loop.result import Decision, Ending, Requeue, decide
 
 MATRIX = [
     ("nothing to do: failures forgotten, not back", None, Decision(Ending.SUCCESS, forget=True)),

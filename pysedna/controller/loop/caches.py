@@ -27,8 +27,8 @@ from informers.cache.failure import FailureKind
 from informers.names import as_namespace
 from informers.objects.selectors import Labels
 from informers.rest.request import check_key
-from pysedna.controller.reconcile.seen_secrets import SeenSecrets
-from pysedna.controller.reconcile.watches import CacheOptions
+from pysedna.controller.loop.seen_secrets import SeenSecrets
+from pysedna.controller.loop.watches import CacheOptions
 
 if TYPE_CHECKING:
     from informers import Client, Resource

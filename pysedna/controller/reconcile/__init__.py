@@ -1,1 +1,0 @@
-"""A controller: from the events of its watches to the calls of its reconcile function, and their results."""
