@@ -27,6 +27,7 @@ from pysedna.controller.errors import (
     TemporaryError,
     TerminalError,
 )
+from pysedna.controller.function import Reconcile, Reconciler
 from pysedna.controller.loop.async_client import AsyncClient, AsyncResource
 from pysedna.controller.loop.controller import Controller, ControllerStatus
 from pysedna.controller.loop.predicates import (
@@ -48,7 +49,6 @@ from pysedna.controller.manager.health import Response
 from pysedna.controller.manager.manager import Manager
 from pysedna.controller.manager.runnables import Runnable
 from pysedna.controller.rbac.permission import Permission, rbac_manifests
-from pysedna.controller.reconciler import Reconcile, Reconciler
 from pysedna.controller.tasks import TaskContext
 from pysedna.controller.util.conditions import set_condition
 from pysedna.controller.util.ownership import (

@@ -39,6 +39,7 @@ from pysedna.controller.errors import (
     RunnableFailed,
     ShutdownTimeout,
 )
+from pysedna.controller.function import KeyReconciler, Reconcile, ReconcileResult, reconcile_function
 from pysedna.controller.loop.caches import Cache
 from pysedna.controller.loop.controller import Controller, Handler, KeyFilter
 from pysedna.controller.loop.metrics import CollectorRegistry, ControllerMetrics
@@ -61,7 +62,6 @@ from pysedna.controller.rbac.declarations import Permit, controller_permits, dec
 from pysedna.controller.rbac.permission import Permission, without_redundant
 from pysedna.controller.rbac.resources import Definition, Resources
 from pysedna.controller.rbac.roles import RolePermit
-from pysedna.controller.reconciler import KeyReconciler, Reconcile, ReconcileResult, reconcile_function
 from pysedna.controller.tasks import ObjectTasks, TaskContext
 from pysedna.controller.webhooks.conversion import Conversion, check_addition
 from pysedna.controller.webhooks.request import AdmissionRequest, Operation

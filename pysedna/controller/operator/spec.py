@@ -19,11 +19,11 @@ from pysedna.controller.children.order import CRD
 from pysedna.controller.children.replacement import CLAIM
 from pysedna.controller.children.secrets import is_generated
 from pysedna.controller.context import Context
+from pysedna.controller.function import ReconcileResult
 from pysedna.controller.loop.watches import CacheOptions, Owns
 from pysedna.controller.operator.subject import has_status, is_custom
 from pysedna.controller.rbac.declarations import Permit, for_selected
 from pysedna.controller.rbac.resources import Resources
-from pysedna.controller.reconciler import ReconcileResult
 
 Function = Callable[[Any, Context], ReconcileResult]
 
