@@ -14,7 +14,7 @@ from informers.objects.views import Json
 from pysedna.cli.mismatches import mismatches
 from pysedna.controller import Manager, Watch
 from pysedna.controller.manager.own_crds import defines
-from pysedna.controller.operator.subject import is_custom
+from pysedna.controller.reconciler.subject import is_custom
 from pysedna.controller.webhooks.webhook import Webhook
 
 _log = logging.getLogger(__name__)

@@ -21,9 +21,9 @@ from pysedna.cli.manifests.reconcilers import Owned
 from pysedna.cli.run import lease_name
 from pysedna.controller import LeaderElection, Manager, Permission
 from pysedna.controller.manager.own_crds import crds_in, defines, own_crds
-from pysedna.controller.operator.reconciler import ObjectReconciler
-from pysedna.controller.operator.subject import is_custom
 from pysedna.controller.rbac.resources import GroupResource, Resources
+from pysedna.controller.reconciler.reconciler import ObjectReconciler
+from pysedna.controller.reconciler.subject import is_custom
 
 
 def declarations_of(module: ControllerModule, options: Options) -> Declarations:

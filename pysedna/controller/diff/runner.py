@@ -28,7 +28,7 @@ from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.controller import Controller
 from pysedna.controller.loop.seen_secrets import SECRET
 from pysedna.controller.manager.manager import Manager, runtime_of
-from pysedna.controller.operator.reconciler import ObjectReconciler
+from pysedna.controller.reconciler.reconciler import ObjectReconciler
 from pysedna.controller.tasks import ObjectTasks
 
 _SYNC_SECONDS = 120.0

@@ -55,13 +55,13 @@ from pysedna.controller.manager.runnables import Runnable, RunnableGroup
 from pysedna.controller.manager.sharding import Sharding
 from pysedna.controller.manager.signals import on_signals
 from pysedna.controller.manager.switch_interval import SwitchInterval
-from pysedna.controller.operator.reconciler import ObjectReconciler
-from pysedna.controller.operator.spec import ReconcilerSpec, default_name
-from pysedna.controller.operator.verdicts import Verdicts
 from pysedna.controller.rbac.declarations import Permit, controller_permits, declared_permit, election_permits
 from pysedna.controller.rbac.permission import Permission, without_redundant
 from pysedna.controller.rbac.resources import Definition, Resources
 from pysedna.controller.rbac.roles import RolePermit
+from pysedna.controller.reconciler.reconciler import ObjectReconciler
+from pysedna.controller.reconciler.spec import ReconcilerSpec, default_name
+from pysedna.controller.reconciler.verdicts import Verdicts
 from pysedna.controller.tasks import ObjectTasks, TaskContext
 from pysedna.controller.webhooks.conversion import Conversion, check_addition
 from pysedna.controller.webhooks.request import AdmissionRequest, Operation

@@ -11,7 +11,7 @@ from informers.kinds import CRD, GroupVersionKind
 from informers.objects.models import kind_of
 from informers.objects.views import Json
 from pysedna.controller.manager.manager import Manager
-from pysedna.controller.operator.reconciler import ObjectReconciler
+from pysedna.controller.reconciler.reconciler import ObjectReconciler
 
 
 def own_crds(variables: Mapping[str, object], manager: Manager) -> list[Json]:

@@ -23,7 +23,7 @@ from pysedna.controller.loop.async_client import awaiting_stack
 from pysedna.controller.loop.controller import stepping, tick
 from pysedna.controller.loop.request_pool import RunAll
 from pysedna.controller.manager.manager import use_stand_ins
-from pysedna.controller.operator.reconciler import ObjectReconciler
+from pysedna.controller.reconciler.reconciler import ObjectReconciler
 from pysedna.controller.tasks import ObjectTasks
 from pysedna.testing.convergence.scenario import Scenario, Violation
 from pysedna.testing.fake_backend import FakeBackend, FakeStream

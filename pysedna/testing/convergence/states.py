@@ -17,7 +17,7 @@ from unittest.mock import ANY
 
 from informers.objects.views import Json
 from pysedna.controller.children.marks import DIGEST, PARTS
-from pysedna.controller.operator.status import CHILDREN_LEFT
+from pysedna.controller.reconciler.status import CHILDREN_LEFT
 
 State = list[tuple[str, Any]]
 """Titles and contents, in the order of creation. Objects with generated names share a title."""

@@ -3,7 +3,7 @@
 import pytest
 
 from informers.objects.views import Json
-from pysedna.controller.operator.status import REPORTED_FIELDS, Report, Verdict, with_report
+from pysedna.controller.reconciler.status import REPORTED_FIELDS, Report, Verdict, with_report
 from pysedna.controller.util.changes import with_changes
 
 READY = {"type": "Ready", "status": "True", "reason": "Running", "message": ""}

@@ -24,13 +24,13 @@ from pysedna.controller.errors import Cancelled, ControllerError, TemporaryError
 from pysedna.controller.loop import result as results
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.result import Result
-from pysedna.controller.operator import status
-from pysedna.controller.operator.record import Record
-from pysedna.controller.operator.spec import Function, ReconcilerSpec
-from pysedna.controller.operator.status import Report, Verdict
-from pysedna.controller.operator.status_writer import Change, Draft, Reporter, StatusWriter, is_temporary, status_of
-from pysedna.controller.operator.subject import Subject, UndecodableObject
-from pysedna.controller.operator.verdicts import Verdicts
+from pysedna.controller.reconciler import status
+from pysedna.controller.reconciler.record import Record
+from pysedna.controller.reconciler.spec import Function, ReconcilerSpec
+from pysedna.controller.reconciler.status import Report, Verdict
+from pysedna.controller.reconciler.status_writer import Change, Draft, Reporter, StatusWriter, is_temporary, status_of
+from pysedna.controller.reconciler.subject import Subject, UndecodableObject
+from pysedna.controller.reconciler.verdicts import Verdicts
 from pysedna.controller.util.ownership import write_finalizers
 
 _STATUS_SECONDS = 5.0  # to write the status of a reconcile that has used up its time

@@ -21,9 +21,9 @@ from pysedna.controller.children.secrets import is_generated
 from pysedna.controller.context import Context
 from pysedna.controller.function import ReconcileResult
 from pysedna.controller.loop.watches import CacheOptions, Owns
-from pysedna.controller.operator.subject import has_status, is_custom
 from pysedna.controller.rbac.declarations import Permit, for_selected
 from pysedna.controller.rbac.resources import Resources
+from pysedna.controller.reconciler.subject import has_status, is_custom
 
 Function = Callable[[Any, Context], ReconcileResult]
 

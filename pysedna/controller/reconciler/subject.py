@@ -12,8 +12,8 @@ from pysedna.controller.children import marks
 from pysedna.controller.children.order import is_custom_group
 from pysedna.controller.custom_resource import CustomResource, Status
 from pysedna.controller.errors import TerminalError
-from pysedna.controller.operator import status
-from pysedna.controller.operator.status import READY
+from pysedna.controller.reconciler import status
+from pysedna.controller.reconciler.status import READY
 
 
 class UndecodableObject(TerminalError):

@@ -20,9 +20,9 @@ from pysedna.controller.children.pause import pause_changed
 from pysedna.controller.children.propagation import FOREGROUND, ORPHAN, Policy
 from pysedna.controller.loop.own_versions import OwnVersions
 from pysedna.controller.loop.predicates import Predicate
-from pysedna.controller.operator import status
-from pysedna.controller.operator.spec import ReconcilerSpec
-from pysedna.controller.operator.status_writer import status_of
+from pysedna.controller.reconciler import status
+from pysedna.controller.reconciler.spec import ReconcilerSpec
+from pysedna.controller.reconciler.status_writer import status_of
 from workqueue import Clock
 
 _log = logging.getLogger(__name__)

@@ -8,8 +8,8 @@ from informers import Object
 from pysedna.controller.children.causes import Stall
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.memory import Memory
-from pysedna.controller.operator.status import Verdict, verdict_of
-from pysedna.controller.operator.status_writer import Change, status_of
+from pysedna.controller.reconciler.status import Verdict, verdict_of
+from pysedna.controller.reconciler.status_writer import Change, status_of
 from workqueue import Clock
 
 

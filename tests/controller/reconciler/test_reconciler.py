@@ -25,7 +25,7 @@ from pysedna.controller import (
     crd,
 )
 from pysedna.controller.children import fights
-from pysedna.controller.operator.object_events import ObjectEvents
+from pysedna.controller.reconciler.object_events import ObjectEvents
 from tests.support.cluster import Cluster
 from tests.support.managers import RunningManager
 from tests.support.waiting import TIMEOUT, eventually

@@ -24,14 +24,14 @@ from pysedna.controller.loop.caches import Cache, get_live
 from pysedna.controller.loop.controller import Controller, KeyFilter
 from pysedna.controller.loop.result import Result
 from pysedna.controller.loop.watches import Watch
-from pysedna.controller.operator import status
-from pysedna.controller.operator.object_events import ObjectEvents
-from pysedna.controller.operator.record import Record
-from pysedna.controller.operator.run import Run, Shared
-from pysedna.controller.operator.spec import ReconcilerSpec
-from pysedna.controller.operator.status_writer import StatusWriter
-from pysedna.controller.operator.subject import is_custom
-from pysedna.controller.operator.verdicts import Verdicts
+from pysedna.controller.reconciler import status
+from pysedna.controller.reconciler.object_events import ObjectEvents
+from pysedna.controller.reconciler.record import Record
+from pysedna.controller.reconciler.run import Run, Shared
+from pysedna.controller.reconciler.spec import ReconcilerSpec
+from pysedna.controller.reconciler.status_writer import StatusWriter
+from pysedna.controller.reconciler.subject import is_custom
+from pysedna.controller.reconciler.verdicts import Verdicts
 from workqueue import Clock
 
 _log = logging.getLogger(__name__)

@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable
 
 from informers import Object
-from pysedna.controller.operator.status import Verdict, worst
+from pysedna.controller.reconciler.status import Verdict, worst
 
 
 class Verdicts:

@@ -18,8 +18,8 @@ from informers.objects.views import Json
 from pysedna.controller.errors import TerminalError
 from pysedna.controller.loop.caches import get_live
 from pysedna.controller.loop.own_versions import OwnVersions
-from pysedna.controller.operator import status
-from pysedna.controller.operator.status import Report
+from pysedna.controller.reconciler import status
+from pysedna.controller.reconciler.status import Report
 from pysedna.controller.util.changes import content_of, merge_patch, rebase, with_changes
 
 _log = logging.getLogger(__name__)
