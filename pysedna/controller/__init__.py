@@ -28,6 +28,14 @@ from pysedna.controller.errors import (
     TerminalError,
 )
 from pysedna.controller.function import Reconcile, Reconciler
+from pysedna.controller.helpers.conditions import set_condition
+from pysedna.controller.helpers.ownership import (
+    add_finalizer,
+    create_or_update,
+    owner_reference,
+    remove_finalizer,
+    set_controller_reference,
+)
 from pysedna.controller.loop.async_client import AsyncClient, AsyncResource
 from pysedna.controller.loop.controller import Controller, ControllerStatus
 from pysedna.controller.loop.predicates import (
@@ -50,14 +58,6 @@ from pysedna.controller.manager.manager import Manager
 from pysedna.controller.manager.runnables import Runnable
 from pysedna.controller.rbac.permission import Permission, rbac_manifests
 from pysedna.controller.tasks import TaskContext
-from pysedna.controller.util.conditions import set_condition
-from pysedna.controller.util.ownership import (
-    add_finalizer,
-    create_or_update,
-    owner_reference,
-    remove_finalizer,
-    set_controller_reference,
-)
 from pysedna.controller.webhooks.conversion import Conversion
 from pysedna.controller.webhooks.request import AdmissionRequest
 from pysedna.controller.webhooks.webhook import Webhook

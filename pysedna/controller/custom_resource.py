@@ -12,7 +12,7 @@ import msgspec
 
 from informers import ObjectKey
 from informers.arguments import checked
-from pysedna.controller.util.conditions import set_condition
+from pysedna.controller.helpers.conditions import set_condition
 from pysedna.crds.formats import FORMATS
 
 _Time = Annotated[str, msgspec.Meta(extra_json_schema=dict(FORMATS["date-time"]))]

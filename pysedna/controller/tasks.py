@@ -21,12 +21,12 @@ from informers.objects.models import from_object
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.context import Context
 from pysedna.controller.errors import TemporaryError
+from pysedna.controller.helpers.changes import content_of
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.caches import Cache, get_live
 from pysedna.controller.loop.controller import KeyFilter
 from pysedna.controller.loop.result import Ending, Requeue, Result, decide
 from pysedna.controller.loop.runtime import Runtime
-from pysedna.controller.util.changes import content_of
 from workqueue.rate_limiters import exponential_delay
 
 _FIRST_DELAY, _LONGEST_DELAY = 1.0, 300.0

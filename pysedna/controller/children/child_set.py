@@ -23,10 +23,10 @@ from pysedna.controller.children.result import Child, Children, Outcome, first_u
 from pysedna.controller.children.retries import FailedWrite, Request
 from pysedna.controller.children.writer import ChildWriter, Engine
 from pysedna.controller.errors import OwnershipConflict, TemporaryError
+from pysedna.controller.helpers.changes import merge_patch, with_changes
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.caches import get_live
 from pysedna.controller.loop.request_pool import Task
-from pysedna.controller.util.changes import merge_patch, with_changes
 
 Given = Sequence[tuple[Child, Json]]  # the children of a stage, each also as plain data
 

@@ -22,7 +22,7 @@ from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.replacement import STATEFUL_SET, misfit, replacement
 from pysedna.controller.children.retention import KEEP_ANNOTATIONS, Retention, retention
 from pysedna.controller.errors import OwnershipConflict, TemporaryError
-from pysedna.controller.util.ownership import owner_reference
+from pysedna.controller.helpers.ownership import owner_reference
 
 # etcd is at revision 1 before its first write, so no object has this version. An apply that names it fails with a
 # conflict if the object exists, and creates it otherwise.

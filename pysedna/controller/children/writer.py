@@ -35,12 +35,12 @@ from pysedna.controller.children.plan import Write
 from pysedna.controller.children.result import Outcome
 from pysedna.controller.children.retries import FailedWrite, Request
 from pysedna.controller.errors import Cancelled, OwnershipConflict, TemporaryError
+from pysedna.controller.helpers.ownership import add_finalizer, write_checked
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.caches import get_live
 from pysedna.controller.loop.guarded_backend import is_held
 from pysedna.controller.loop.own_versions import OwnVersions
 from pysedna.controller.loop.request_pool import Task
-from pysedna.controller.util.ownership import add_finalizer, write_checked
 
 _log = logging.getLogger(__name__)
 _WRITES = 8  # for one child, including those that meet a conflict

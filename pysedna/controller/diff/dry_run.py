@@ -18,8 +18,8 @@ from informers.rest.request import Backend, Command, CommandResult, Request, yam
 from pysedna.controller.children import fields
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.diff.recording import NEW_VERSION, Entry, Recording, applied
+from pysedna.controller.helpers.changes import merge_patch, rebase
 from pysedna.controller.loop.seen_secrets import SECRET
-from pysedna.controller.util.changes import merge_patch, rebase
 
 # Other subresources may reach into a pod or a node even with GET, as proxy does, or are not known to honor a dry run.
 _READABLE, _WRITABLE = ("", "status", "scale", "log"), ("", "status", "scale", "eviction")

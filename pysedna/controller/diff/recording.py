@@ -15,8 +15,8 @@ from informers.rest.request import Request
 from pysedna.controller.children import fields
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.order import CRD, defined_kind
+from pysedna.controller.helpers.changes import rebase
 from pysedna.controller.loop.seen_secrets import SeenSecrets
-from pysedna.controller.util.changes import rebase
 
 NEW_VERSION = "new"  # the resourceVersion of a changed object. A dry run returns the old one
 

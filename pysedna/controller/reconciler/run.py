@@ -21,6 +21,7 @@ from pysedna.controller.children.result import first_unready
 from pysedna.controller.children.writer import Engine
 from pysedna.controller.context import Reconciling, context_of
 from pysedna.controller.errors import Cancelled, ControllerError, TemporaryError, TerminalError
+from pysedna.controller.helpers.ownership import write_finalizers
 from pysedna.controller.loop import result as results
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.result import Result
@@ -31,7 +32,6 @@ from pysedna.controller.reconciler.status import Report, Verdict
 from pysedna.controller.reconciler.status_writer import Change, Draft, Reporter, StatusWriter, is_temporary, status_of
 from pysedna.controller.reconciler.subject import Subject, UndecodableObject
 from pysedna.controller.reconciler.verdicts import Verdicts
-from pysedna.controller.util.ownership import write_finalizers
 
 _STATUS_SECONDS = 5.0  # to write the status of a reconcile that has used up its time
 

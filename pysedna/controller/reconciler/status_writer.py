@@ -16,11 +16,11 @@ from informers.errors import RequestError
 from informers.objects.timestamps import rfc3339
 from informers.objects.views import Json
 from pysedna.controller.errors import TerminalError
+from pysedna.controller.helpers.changes import content_of, merge_patch, rebase, with_changes
 from pysedna.controller.loop.caches import get_live
 from pysedna.controller.loop.own_versions import OwnVersions
 from pysedna.controller.reconciler import status
 from pysedna.controller.reconciler.status import Report
-from pysedna.controller.util.changes import content_of, merge_patch, rebase, with_changes
 
 _log = logging.getLogger(__name__)
 # After this many conflicts we patch without a resourceVersion, so that a busy object still gets its status.

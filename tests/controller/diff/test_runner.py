@@ -14,7 +14,7 @@ from pysedna.controller.diff.changes import Field
 from pysedna.controller.diff.dry_run import DryRun
 from pysedna.controller.diff.report import Preview
 from pysedna.controller.diff.runner import Runner
-from pysedna.controller.util.ownership import owner_reference
+from pysedna.controller.helpers.ownership import owner_reference
 from pysedna.testing import reconcile_once
 from tests.controller.diff.previewing import (
     CONFIG_MAP,

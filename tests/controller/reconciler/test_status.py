@@ -3,8 +3,8 @@
 import pytest
 
 from informers.objects.views import Json
+from pysedna.controller.helpers.changes import with_changes
 from pysedna.controller.reconciler.status import REPORTED_FIELDS, Report, Verdict, with_report
-from pysedna.controller.util.changes import with_changes
 
 READY = {"type": "Ready", "status": "True", "reason": "Running", "message": ""}
 FAILED = {"type": "Ready", "status": "False", "reason": "ReconcileFailed", "message": "no"}

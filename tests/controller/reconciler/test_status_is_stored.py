@@ -7,7 +7,7 @@ import pytest
 
 from informers import InternalError, RequestTimeout, ServiceUnavailableError
 from pysedna.controller import Context, CustomResource, Result, Status, TemporaryError
-from pysedna.controller.util.changes import rebase
+from pysedna.controller.helpers.changes import rebase
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import (
     ANYTHING,
