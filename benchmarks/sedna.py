@@ -12,9 +12,9 @@ from report import Figures, Goal, Table
 from setting import Setting
 
 from informers import Event
-from pysedna.localcluster.controllers import setup_nodes
 from pysedna.sedna.api import crds
 from pysedna.testing import running_manager
+from pysedna.testing.cluster.controllers import setup_nodes
 from pysedna.testing.control_plane.ports import free_ports
 
 SEDNA, NODE, WORKERS = "sedna.io/v1alpha1", "node-1", 5

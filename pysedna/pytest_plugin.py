@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING
 import pytest
 
 from pysedna.testing.control_plane.control_plane import ControlPlane
+from pysedna.testing.control_plane.errors import BinariesMissingError
 from pysedna.testing.convergence.coverage import SUMMARY
-from pysedna.testing.errors import BinariesMissingError
 
 if TYPE_CHECKING:
-    from pysedna.localcluster import LocalCluster
+    from pysedna.testing.cluster import LocalCluster
 
 _SUMMARIES = 5
 
@@ -47,7 +47,7 @@ def local_cluster(request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
 
     It has one simulated node. For other arguments of `LocalCluster`, parametrize it indirectly with a dict.
     """
-    from pysedna.localcluster import LocalCluster
+    from pysedna.testing.cluster import LocalCluster
 
     arguments = {"control_plane": request.config.getoption("control_plane"), **getattr(request, "param", {})}
     with LocalCluster(**arguments) as cluster:

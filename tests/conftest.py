@@ -24,9 +24,9 @@ import pytest
 
 from informers import NotFoundError
 from pysedna.controller import Manager
-from pysedna.localcluster import LocalCluster
-from pysedna.localcluster.controllers import setup_nodes
 from pysedna.testing import BinariesMissingError, ControlPlane, Settings, self_signed
+from pysedna.testing.cluster import LocalCluster
+from pysedna.testing.cluster.controllers import setup_nodes
 from pysedna.testing.control_plane.binaries import cache_directory
 from tests.support.cluster import Cluster
 from tests.support.managers import RunningManager

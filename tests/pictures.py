@@ -18,9 +18,9 @@ from rich.console import Console
 from rich.text import Text
 
 from informers import Client
-from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import crds
 from pysedna.sedna.status.observe import EDGE
+from pysedna.testing.cluster import LocalCluster
 from pysedna.testing.control_plane.install import install_crds
 from qrm import demo
 from tests.sedna.jobs import make

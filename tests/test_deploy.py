@@ -27,11 +27,11 @@ from pysedna.cli.plugins import load_controllers
 from pysedna.controller import LeaderElection, Manager
 from pysedna.controller.loop.metrics import ProcessRegistry
 from pysedna.controller.rbac.permission import policy_rules
-from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge import HostPaths
 from pysedna.sedna.edge.identity import AnyClient
 from pysedna.sedna.edge.layer import EdgeLayer
+from pysedna.testing.cluster import LocalCluster
 from qrm.ceilings import Ceilings
 from tests.sedna import rbac_manifest
 from tests.support.managers import LONG_LEASE, RunningManager

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from pysedna.localcluster import LocalCluster
+from pysedna.testing.cluster import LocalCluster
 from tests.support.waiting import TIMEOUT
 
 ROOT = Path(__file__).parent.parent

@@ -37,7 +37,7 @@ PUBLIC_MODULES = [
     "qrm.webhook",
     "pysedna.admission",
     "pysedna.controller",
-    "pysedna.localcluster",
+    "pysedna.testing.cluster",
     "pysedna.testing",
     "pysedna.sedna.api",
     "pysedna.sedna.edge",
@@ -60,7 +60,7 @@ MOST_USED = {
     "informers.testing": ["FakeListWatch"],
     "leaderelection": ["LeaderElector"],
     "pysedna.controller": ["Manager", "Context", "Watch", "crd", "create_or_update", "set_condition"],
-    "pysedna.localcluster": ["LocalCluster"],
+    "pysedna.testing.cluster": ["LocalCluster"],
     "pysedna.testing": ["FakeClient"],
 }
 PACKAGES = {module.partition(".")[0] for module in PUBLIC_MODULES}

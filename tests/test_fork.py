@@ -19,7 +19,7 @@ from informers import Client, ConnectionReset, InformerInherited, SharedInformer
 from leaderelection import LeaderElector, LeaseLock, NotLeading
 from pysedna.controller import Manager, errors
 from pysedna.controller.manager.signals import on_signals
-from pysedna.localcluster import LocalCluster
+from pysedna.testing.cluster import LocalCluster
 from tests.support.ports import reserve_port
 from tests.support.waiting import TIMEOUT
 

@@ -31,11 +31,11 @@ from pysedna.admission.review import Request, Response, deny
 from pysedna.admission.server import AdmissionServer
 from pysedna.cli import cli
 from pysedna.controller import Context, Manager, set_condition
-from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import crds
 from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.edge.identity import Credentials
 from pysedna.testing import FakeClient, self_signed
+from pysedna.testing.cluster import LocalCluster
 from tests.support.cluster import Cluster
 from tests.support.managers import RunningManager
 from tests.support.ports import reserve_port

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from pysedna.localcluster import LocalCluster
+from pysedna.testing.cluster import LocalCluster
 
 NOT_LINUX = """
 import asyncio, ctypes, os, select, signal, socket, sys, threading, time, urllib.request, uuid

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from informers.private_files import trusted_path, write_private
-from pysedna.localcluster import DirectoryError, StateFileError
-from pysedna.localcluster.processes.nodes import private_directory
-from pysedna.localcluster.state_file import StateFile
+from pysedna.testing.cluster import DirectoryError, StateFileError
+from pysedna.testing.cluster.processes.nodes import private_directory
+from pysedna.testing.cluster.state_file import StateFile
 from qrm.plugin.state_file import StateFile as AgentStateFile
 
 NOBODY = 65534

@@ -10,8 +10,8 @@ import pytest
 from informers.errors import InvalidError, KindNotFoundError, MalformedObjectError
 from pysedna.controller import Conversion, CustomResource, Manager, ObjectMeta, Status, crd
 from pysedna.controller.webhooks.conversion import check_conversions, convert, with_conversion_webhook
-from pysedna.localcluster import LocalCluster
 from pysedna.testing import FakeClient, assert_converges
+from pysedna.testing.cluster import LocalCluster
 from tests.support.versions import (
     CONVERSIONS,
     CRD,

@@ -65,7 +65,7 @@ class Client:
 
     It corresponds to client-go's dynamic client with a REST mapper.
 
-    >>> from pysedna.localcluster import LocalCluster
+    >>> from pysedna.testing.cluster import LocalCluster
     >>> with LocalCluster() as cluster, Client.from_kubeconfig(cluster.kubeconfig) as client:
     ...     client.resource("v1", "Namespace").get("default")["status"]["phase"]
     'Active'

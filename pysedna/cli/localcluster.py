@@ -81,7 +81,7 @@ def command(
     if processes is not None:
         require_linux("--processes")
     set_up_logging(log_level)
-    from pysedna.localcluster import LocalCluster, LocalClusterError, ProcessOptions, StartError
+    from pysedna.testing.cluster import LocalCluster, LocalClusterError, ProcessOptions, StartError
 
     options = ProcessOptions(images=_commands(images), directory=directory, allow_root=allow_root)
     if processes is None and options != ProcessOptions():

@@ -145,7 +145,7 @@ def _set_up_logging(options: RunOptions) -> None:
 @contextmanager
 def _local_cluster(control_plane: ControlPlaneName) -> Iterator[str]:
     """Run a local cluster and yield the path of its kubeconfig."""
-    from pysedna.localcluster import LocalCluster
+    from pysedna.testing.cluster import LocalCluster
 
     with control_plane_errors(), LocalCluster(control_plane=control_plane) as cluster:
         yield cluster.kubeconfig

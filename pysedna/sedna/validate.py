@@ -17,13 +17,13 @@ from informers.errors import ApiError, KindNotFoundError
 from informers.kinds import GroupVersionKind
 from informers.objects.views import Json
 from informers.redaction import redact
-from pysedna.apiserver.registry.rules import UNCHECKED
 from pysedna.sedna.api.common import GROUP
 from pysedna.sedna.jobs import JobKind, JobOptions
 from pysedna.sedna.jobs.children.job import read_job
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.workload import check, workloads_of
 from pysedna.testing import FakeClient
+from pysedna.testing.apiserver.registry.rules import UNCHECKED
 
 FieldErrors = Iterator[tuple[str, str]]
 """Paths of fields, and what is wrong with them."""

@@ -10,12 +10,7 @@ from informers.extras import needs_extra
 from pysedna.testing.certificate import self_signed
 from pysedna.testing.control_plane.control_plane import ControlPlane
 from pysedna.testing.control_plane.download import install_binaries
-from pysedna.testing.control_plane.install import install_webhooks
-from pysedna.testing.control_plane.settings import Settings
-from pysedna.testing.control_plane.users import User
-from pysedna.testing.convergence.check import assert_converges
-from pysedna.testing.convergence.coverage import ConvergenceWarning, Coverage
-from pysedna.testing.errors import (
+from pysedna.testing.control_plane.errors import (
     BinariesMissingError,
     ControlPlaneError,
     ExternalClusterError,
@@ -24,7 +19,12 @@ from pysedna.testing.errors import (
     ServerStartError,
     SettingError,
 )
-from pysedna.testing.fake_recorder import FakeRecorder, RecordedEvent
+from pysedna.testing.control_plane.install import install_webhooks
+from pysedna.testing.control_plane.settings import Settings
+from pysedna.testing.control_plane.users import User
+from pysedna.testing.convergence.check import assert_converges
+from pysedna.testing.convergence.coverage import ConvergenceWarning, Coverage
+from pysedna.testing.fake.recorder import FakeRecorder, RecordedEvent
 from pysedna.testing.reconcile import reconcile_once
 from pysedna.testing.round_trips import assert_round_trips
 from pysedna.testing.running import running_manager
@@ -32,15 +32,15 @@ from pysedna.testing.webhooks import local_webhooks
 from workqueue.testing import FakeClock
 
 if TYPE_CHECKING:
-    from pysedna.localcluster import LocalCluster, ProcessOptions
-    from pysedna.testing.fake_client import Action, FakeClient
+    from pysedna.testing.cluster import LocalCluster, ProcessOptions
+    from pysedna.testing.fake.client import Action, FakeClient
 else:
     # These need an extra, and pytest loads this package in every project.
     _ON_FIRST_USE = {
-        "Action": "pysedna.testing.fake_client",
-        "FakeClient": "pysedna.testing.fake_client",
-        "LocalCluster": "pysedna.localcluster",
-        "ProcessOptions": "pysedna.localcluster",
+        "Action": "pysedna.testing.fake.client",
+        "FakeClient": "pysedna.testing.fake.client",
+        "LocalCluster": "pysedna.testing.cluster",
+        "ProcessOptions": "pysedna.testing.cluster",
     }
 
     def __getattr__(name: str) -> object:

@@ -49,7 +49,7 @@ def assert_round_trips(
     with needs_extra("localcluster", "assert_round_trips"):
         import hypothesis  # noqa: F401
 
-        from pysedna.testing.fake_client import FakeClient
+        from pysedna.testing.fake.client import FakeClient
 
     manager = Manager(FakeClient(), name="test", http=None)
     setup(manager)
@@ -123,7 +123,7 @@ class _RoundTrip:
         """Return a strategy for objects as the API server would store them: with defaults, and valid."""
         from hypothesis import strategies as st
 
-        from pysedna.apiserver.registry.schema import StructuralSchema
+        from pysedna.testing.apiserver.registry.schema import StructuralSchema
         from pysedna.testing.schema_strategies import paths, values
 
         schema = crd(self._source)["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
@@ -143,7 +143,7 @@ class _RoundTrip:
 
 def _check_metadata(metadata: Json) -> None:
     """Raise ValueError for a label or annotation that makes the API server reject the result of a conversion."""
-    from pysedna.apiserver.store.naming import annotation_problems, label_problems
+    from pysedna.testing.apiserver.store.naming import annotation_problems, label_problems
 
     labels, annotations = metadata.get("labels"), metadata.get("annotations", {})
     for problem in (*label_problems(labels, "metadata.labels"), *annotation_problems(annotations)):

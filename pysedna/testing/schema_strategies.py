@@ -15,8 +15,8 @@ from typing import Any
 from hypothesis import strategies as st
 
 from informers.objects.views import Json
-from pysedna.apiserver.registry.schema import INT_OR_STRING
 from pysedna.crds.patterns import SEPARATORS
+from pysedna.testing.apiserver.registry.schema import INT_OR_STRING
 
 Overrides = Mapping[str, st.SearchStrategy[Any]]
 

@@ -20,9 +20,9 @@ from click.testing import CliRunner
 
 from informers import Client, yaml
 from pysedna.cli import SECTIONS, cli, plugins
-from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import JobOptions
+from pysedna.testing.cluster import LocalCluster
 from tests.support.ports import reserve_port
 
 

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from pysedna.localcluster import LocalCluster
+from pysedna.testing.cluster import LocalCluster
 
 pytestmark = pytest.mark.slow
 

@@ -21,10 +21,10 @@ from pysedna import Manager, crd
 from pysedna.cli import cli, status
 from pysedna.cli.manager_options import ManagerOptions
 from pysedna.cli.plugins import GROUP, load_controllers
-from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.api.common import MODEL
 from pysedna.testing import FakeClient
+from pysedna.testing.cluster import LocalCluster
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "batch_inference"
 SOURCE = (EXAMPLE / "batch_inference.py").read_text()

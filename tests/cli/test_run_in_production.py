@@ -21,7 +21,7 @@ from opentelemetry.proto.trace.v1.trace_pb2 import Status
 from prometheus_client.parser import text_string_to_metric_families
 
 from pysedna.cli.run import lease_name
-from pysedna.localcluster import LocalCluster
+from pysedna.testing.cluster import LocalCluster
 from tests.support.http import http_get
 from tests.support.waiting import TIMEOUT
 from tests.test_extras import WITHOUT_EXTRAS

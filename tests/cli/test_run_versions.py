@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from informers import ApiError, Client
-from pysedna.localcluster import LocalCluster
+from pysedna.testing.cluster import LocalCluster
 from tests.support import versions
 from tests.support.versions import ZONE, Timer, TimerSpec, TimerSpecV2, TimerV2, TimerV3, timer
 

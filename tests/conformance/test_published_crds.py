@@ -6,8 +6,8 @@ import pytest
 
 from informers import Client, InvalidError
 from informers.objects.views import Json
-from pysedna.localcluster import LocalCluster
 from pysedna.testing import ControlPlane, FakeClient
+from pysedna.testing.cluster import LocalCluster
 from tests.support.releases import published_crds, published_examples
 
 RULE_NAME = "spec.failurePolicy.rules[0].name"

@@ -21,8 +21,8 @@ from informers import (
     ServiceUnavailableError,
 )
 from pysedna.controller import Cancelled, Context, NotLeading
-from pysedna.localcluster import LocalCluster, ProcessOptions
 from pysedna.testing import FakeClient
+from pysedna.testing.cluster import LocalCluster, ProcessOptions
 from tests.support.waiting import eventually
 from workqueue.testing import FakeClock
 

@@ -102,9 +102,9 @@ def make_pod(kubeconfig: str) -> None:
 def test_the_federated_learning_job_runs_and_is_collected() -> None:
     from informers import Object, yaml
     from pysedna.controller import Manager
-    from pysedna.localcluster import LocalCluster
     from pysedna.sedna.api import crds
     from pysedna.sedna.jobs.federated_learning import setup
+    from pysedna.testing.cluster import LocalCluster
 
     def trains(job: Object | None) -> bool:
         return job is not None and job.get("status", {}).get("phase") == "Running"

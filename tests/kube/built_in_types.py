@@ -1,4 +1,4 @@
-"""Generates the tables of `pysedna.apiserver.builtin` from the Kubernetes version that `clientgo/go.mod` names.
+"""Generates the tables of `pysedna.testing.apiserver.builtin` from the Kubernetes version that `clientgo/go.mod` names.
 
 Run `python -m tests.kube.built_in_types` after a change of that version, or of the Go program in `clientgo/types`.
 """
@@ -49,7 +49,10 @@ def generate() -> dict[Path, str]:
     rows = list(_kinds(source))
     lines = [f"{version:32}{kind:34}{' '.join(words)}".rstrip() + "\n" for version, kind, words in rows]
     roots = sorted([f"{version}/{kind}" for version, kind, _ in rows] + REQUESTS)
-    return {PACKAGE / "kinds.txt": "".join(lines), PACKAGE / "apiserver/builtin/types.json": _types(source, roots)}
+    return {
+        PACKAGE / "kinds.txt": "".join(lines),
+        PACKAGE / "testing/apiserver/builtin/types.json": _types(source, roots),
+    }
 
 
 def _kinds(source: Path) -> Iterator[tuple[str, str, list[str]]]:

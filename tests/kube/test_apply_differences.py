@@ -16,8 +16,8 @@ import pytest
 from informers import Client
 from informers.errors import ApiError, NotFoundError
 from informers.objects.views import Json
-from pysedna.localcluster import LocalCluster
 from pysedna.testing import BinariesMissingError, ControlPlane
+from pysedna.testing.cluster import LocalCluster
 from tests.kube.random_writes import KINDS, Kind, Write, definition, writes
 
 pytestmark = [pytest.mark.kube, pytest.mark.timeout(600)]

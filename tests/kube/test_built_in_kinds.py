@@ -12,9 +12,9 @@ import yaml
 
 from informers import Client
 from informers.errors import ApiError
-from pysedna.apiserver.builtin.kinds import BUILT_IN
-from pysedna.localcluster import LocalCluster
 from pysedna.testing import BinariesMissingError, ControlPlane
+from pysedna.testing.apiserver.builtin.kinds import BUILT_IN
+from pysedna.testing.cluster import LocalCluster
 from tests.kube import built_in_types
 from tests.support.kubectl import Kubectl, require_kubectl
 

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from informers import Client
-from pysedna.localcluster import LocalCluster, ProcessOptions
+from pysedna.testing.cluster import LocalCluster, ProcessOptions
 
 PYSEDNA = [sys.executable, "-m", "pysedna"]
 REAL = "--control-plane=real"

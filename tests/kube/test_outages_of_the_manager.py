@@ -16,11 +16,11 @@ from informers import Client, Object, ObjectKey
 from informers.errors import InformersError
 from leaderelection import Config
 from pysedna.controller import LeaderElection, LeadershipLost, Manager
-from pysedna.localcluster.controllers import setup_nodes
 from pysedna.sedna.api import crds
 from pysedna.sedna.demo import objects
 from pysedna.sedna.jobs import federated_learning
 from pysedna.testing import ControlPlane
+from pysedna.testing.cluster.controllers import setup_nodes
 from tests.support.managers import RunningManager
 from tests.support.waiting import eventually
 

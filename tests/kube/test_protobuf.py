@@ -7,7 +7,7 @@ import json
 
 import pytest
 
-from pysedna.apiserver.registry.protobuf import decode
+from pysedna.testing.apiserver.registry.protobuf import decode
 from tests.kube.go_programs import go
 
 pytestmark = [pytest.mark.kube, pytest.mark.timeout(900)]  # the first build compiles the types of Kubernetes

@@ -31,7 +31,6 @@ from pysedna.controller import (
     rbac_manifests,
 )
 from pysedna.controller.rbac.permission import policy_rules
-from pysedna.localcluster.controllers import setup_nodes
 from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.demo import story as demo
 from pysedna.sedna.demo.edge_node import EdgeNode
@@ -40,6 +39,7 @@ from pysedna.sedna.demo.replicas import Replicas
 from pysedna.sedna.demo.run import WATCHED
 from pysedna.sedna.status.manager_view import ManagerView
 from pysedna.testing import BinariesMissingError, ControlPlane, reconcile_once, running_manager
+from pysedna.testing.cluster.controllers import setup_nodes
 from pysedna.testing.control_plane.credentials import for_user
 from tests.kube import all_kinds
 from tests.support.managers import LONG_LEASE, RunningManager

@@ -15,10 +15,10 @@ import pytest
 from informers import Client, NotFoundError, ObjectKey
 from informers.kinds import NAMESPACE, POD
 from informers.objects.views import Json
-from pysedna.apiserver import workloads
-from pysedna.apiserver.workloads import BROKEN
 from pysedna.controller import readiness
 from pysedna.testing import ControlPlane
+from pysedna.testing.apiserver import workloads
+from pysedna.testing.apiserver.workloads import BROKEN
 from tests.support.waiting import eventually
 from tests.support.workloads import empty_world, job, settle, stateful_set, template, workload
 

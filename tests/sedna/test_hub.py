@@ -16,7 +16,6 @@ import pytest
 
 from informers import Object
 from pysedna.controller import Manager
-from pysedna.localcluster import LocalCluster, ProcessOptions
 from pysedna.sedna import hub as program
 from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.edge.credentials import credential_of
@@ -27,6 +26,7 @@ from pysedna.sedna.jobs.children.pod_state import pod_problem
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.storage import Source, storage
 from pysedna.testing import FakeClient
+from pysedna.testing.cluster import LocalCluster, ProcessOptions
 from tests.sedna.fake_hub import FakeHub, running_hub
 from tests.sedna.jobs import make
 from tests.sedna.jobs.world import DEFINITIONS

@@ -8,7 +8,7 @@ from urllib.parse import urlencode
 
 import urllib3
 
-from pysedna.localcluster.http.server import ApiServer
+from pysedna.testing.cluster.http.server import ApiServer
 from tests.support.http import Answer, Stream
 
 

@@ -9,7 +9,7 @@ from informers.rest.client import Client
 
 
 class Cluster(Protocol):
-    """An API server with controllers: a `pysedna.localcluster.LocalCluster` or a `ControlPlane`."""
+    """An API server with controllers: a `pysedna.testing.cluster.LocalCluster` or a `ControlPlane`."""
 
     @property
     def address(self) -> str:

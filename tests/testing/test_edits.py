@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from informers.objects.views import Json
-from pysedna.apiserver.registry.schema import INT_OR_STRING, PRESERVE
+from pysedna.testing.apiserver.registry.schema import INT_OR_STRING, PRESERVE
 from pysedna.testing.convergence.edits import ABSENT, Field, Path, changes, fields, put
 
 TEXT, NUMBER = {"type": "string"}, {"type": "integer"}

@@ -10,8 +10,8 @@ import pytest
 
 from informers import Client
 from pysedna.controller import ALL_NAMESPACES, Context, LeaderElection, Manager, Owns, RunnableFailed, owner_reference
-from pysedna.localcluster import LocalCluster
 from pysedna.testing import FakeClient, assert_converges, local_webhooks, reconcile_once, running_manager
+from pysedna.testing.cluster import LocalCluster
 from pysedna.testing.permissions import AccessLog
 from tests.support.managers import LONG_LEASE
 from tests.support.waiting import TIMEOUT

@@ -13,10 +13,10 @@ from hypothesis import strategies as st
 from lightkube.models.batch_v1 import JobTemplateSpec
 from msgspec import Meta, Struct
 
-from pysedna.apiserver.registry.schema import StructuralSchema
 from pysedna.controller import CustomResource, Manager, Status, rule
 from pysedna.crds import structural_schema
 from pysedna.testing import assert_round_trips
+from pysedna.testing.apiserver.registry.schema import StructuralSchema
 from pysedna.testing.schema_strategies import values
 from tests.support.versions import Timer, TimerSpec, TimerV2, setup, to_v2
 

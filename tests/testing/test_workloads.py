@@ -7,9 +7,9 @@ import pytest
 from informers import ObjectKey
 from informers.kinds import POD
 from informers.objects.views import Json
-from pysedna.apiserver import workloads
-from pysedna.apiserver.workloads import BROKEN
 from pysedna.controller import readiness
+from pysedna.testing.apiserver import workloads
+from pysedna.testing.apiserver.workloads import BROKEN
 from pysedna.testing.convergence.world import World
 from tests.support.workloads import empty_world, job, settle, stateful_set, template, workload
 

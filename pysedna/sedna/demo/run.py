@@ -155,7 +155,7 @@ def _set_up(options: DemoOptions, stack: contextlib.ExitStack, view: View, direc
 
 
 def _local_cluster(options: DemoOptions, stack: contextlib.ExitStack, directory: Path) -> tuple[Client, Path]:
-    from pysedna.localcluster import LocalCluster, ProcessOptions
+    from pysedna.testing.cluster import LocalCluster, ProcessOptions
 
     images = {**learning.IMAGES, IMAGE: ["sleep", "infinity"]}
     process_options = ProcessOptions(images=images, directory=directory, allow_root=True)

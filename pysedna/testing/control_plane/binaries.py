@@ -12,8 +12,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from informers.private_files import trusted_path
+from pysedna.testing.control_plane.errors import BinariesMissingError
 from pysedna.testing.control_plane.settings import ASSETS, PROGRAMS, Settings, variable
-from pysedna.testing.errors import BinariesMissingError
 
 KUBERNETES_VERSION = "1.34.3"
 ETCD_VERSION = "3.4.16"

@@ -15,18 +15,18 @@ from informers.objects.models import ObjectLike
 from informers.private_files import make_trusted_directory
 from informers.rest.client import Client
 from pysedna.testing.control_plane.binaries import find_binaries
+from pysedna.testing.control_plane.errors import BinariesMissingError, ExternalClusterError, ServerNotRunningError
 from pysedna.testing.control_plane.install import install_crds
 from pysedna.testing.control_plane.servers import CONTROLLERS, Servers
 from pysedna.testing.control_plane.settings import PROGRAMS, Settings
 from pysedna.testing.control_plane.users import Rule, User, create_user, delete_user
-from pysedna.testing.errors import BinariesMissingError, ExternalClusterError, ServerNotRunningError
 
 
 class ControlPlane:
     """A control plane on free loopback ports, with its data in a temporary directory. A context manager.
 
     There is no scheduler and no kubelet, so pods stay Pending unless there are simulated nodes
-    (`pysedna.localcluster.controllers.setup_nodes`). The garbage collector discovers new kinds within 30 seconds. The
+    (`pysedna.testing.cluster.controllers.setup_nodes`). The garbage collector discovers new kinds within 30 seconds. The
     servers are killed, and the temporary directory is removed, when the process that started them exits, even by
     SIGKILL.
 

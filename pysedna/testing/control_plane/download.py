@@ -21,8 +21,8 @@ from informers.arguments import checked
 from informers.extras import needs_extra
 from informers.private_files import make_trusted_directory
 from pysedna.testing.control_plane.binaries import ETCD_VERSION, KUBERNETES_VERSION, cache_directory, is_program
+from pysedna.testing.control_plane.errors import InstallError
 from pysedna.testing.control_plane.settings import ASSETS, Settings
-from pysedna.testing.errors import InstallError
 
 if TYPE_CHECKING:
     from rattler import RepoDataRecord

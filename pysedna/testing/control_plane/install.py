@@ -15,7 +15,7 @@ from informers.key import ObjectKey
 from informers.objects.models import ObjectLike, as_mapping
 from informers.objects.object import Object
 from informers.rest.client import Client
-from pysedna.testing.errors import ServerStartError
+from pysedna.testing.control_plane.errors import ServerStartError
 
 _POLL = 0.05
 

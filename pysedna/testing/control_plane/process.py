@@ -14,7 +14,7 @@ from pathlib import Path
 from urllib3.exceptions import HTTPError
 
 from pysedna.testing.control_plane import supervisor
-from pysedna.testing.errors import ServerNotRunningError, ServerStartError
+from pysedna.testing.control_plane.errors import ServerNotRunningError, ServerStartError
 
 _LOG_LINES = 20
 _POLL = 0.05

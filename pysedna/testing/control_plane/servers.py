@@ -14,9 +14,9 @@ import urllib3
 from informers.private_files import write_private
 from pysedna.testing.control_plane import etcd
 from pysedna.testing.control_plane.credentials import admin_token_file, kubeconfig, signing_key
+from pysedna.testing.control_plane.errors import ServerNotRunningError, ServerStartError
 from pysedna.testing.control_plane.ports import free_ports
 from pysedna.testing.control_plane.process import Server
-from pysedna.testing.errors import ServerNotRunningError, ServerStartError
 
 CONTROLLERS = (
     "garbage-collector-controller",

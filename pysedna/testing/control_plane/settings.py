@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from informers.arguments import checked
-from pysedna.testing.errors import SettingError
+from pysedna.testing.control_plane.errors import SettingError
 
 PROGRAMS = ("etcd", "kube-apiserver", "kube-controller-manager")
 """The programs of a control plane, in the order in which they start."""

@@ -167,7 +167,7 @@ def _references(
 
 
 def _example_and_schema(example: object, manager: Manager) -> tuple[dict[str, Any], dict[str, Any]]:
-    from pysedna.testing.fake_client import FakeClient, backend_of
+    from pysedna.testing.fake.client import FakeClient, backend_of
 
     obj = {} if callable(example) or isinstance(example, str) else to_json(example)
     if not (obj.get("apiVersion") and obj.get("kind") and (obj.get("metadata") or {}).get("name")):

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 from informers.objects.views import Json
-from pysedna.apiserver.registry.schema import INT_OR_STRING, PRESERVE, StructuralSchema
+from pysedna.testing.apiserver.registry.schema import INT_OR_STRING, PRESERVE, StructuralSchema
 
 ABSENT: Any = ...
 TEXTS = ("alpha", "1", "1.0.0", "10s", "1Gi", "https://example.com", "0 0 * * *", "2026-01-01T00:00:00Z")

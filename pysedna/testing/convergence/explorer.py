@@ -14,13 +14,13 @@ from typing import Any, NamedTuple
 from informers import BadRequestError, InvalidError, KindNotFoundError, NotFoundError, ObjectKey, Resource
 from informers.errors import describe_exception
 from informers.objects.views import Json
-from pysedna.apiserver.workloads import BROKEN
 from pysedna.controller import TemporaryError, TerminalError
+from pysedna.testing.apiserver.workloads import BROKEN
 from pysedna.testing.convergence import edits, history, states
 from pysedna.testing.convergence.judge import Problem, difference, report, stale_pod
 from pysedna.testing.convergence.scenario import Fault, Run, Scenario, Step
 from pysedna.testing.convergence.search import Reference, Search
-from pysedna.testing.fake_client import FakeClient
+from pysedna.testing.fake.client import FakeClient
 
 _REFUSALS = (InvalidError, BadRequestError, NotFoundError, KindNotFoundError, ValueError)  # of a value that we made up
 _LONG_NAME = 64  # too long for the value of a label

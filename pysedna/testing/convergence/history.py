@@ -9,7 +9,7 @@ from __future__ import annotations
 from functools import reduce
 from typing import Any
 
-from pysedna.apiserver.builtin.kinds import BUILT_IN
+from pysedna.testing.apiserver.builtin.kinds import BUILT_IN
 from pysedna.testing.convergence import states
 from pysedna.testing.convergence.scenario import StepRecord
 

@@ -26,10 +26,10 @@ from pysedna.controller.manager.manager import use_stand_ins
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
 from pysedna.controller.tasks import ObjectTasks
 from pysedna.testing.convergence.scenario import Scenario, Violation
-from pysedna.testing.fake_backend import FakeBackend, FakeStream
+from pysedna.testing.fake.backend import FakeBackend, FakeStream
 from workqueue import Clock
 
-_LIBRARY = ("informers.", "workqueue.", "pysedna.controller.", "pysedna.testing.", "pysedna.apiserver.")
+_LIBRARY = ("informers.", "workqueue.", "pysedna.controller.", "pysedna.testing.", "pysedna.testing.apiserver.")
 
 
 class Crash(BaseException):

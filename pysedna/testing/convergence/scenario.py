@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from pysedna.controller import Manager
     from pysedna.controller.loop.runtime import Values
     from pysedna.testing.convergence.states import State
-    from pysedna.testing.fake_client import FakeClient
+    from pysedna.testing.fake.client import FakeClient
 
 FAULTS = {
     "crash": "the controller crashes after write {}",

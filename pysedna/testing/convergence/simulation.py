@@ -36,7 +36,7 @@ from pysedna.testing.convergence import logged, outside, states, survey
 from pysedna.testing.convergence.process import Connection, Crash, Process, user_line
 from pysedna.testing.convergence.scenario import Fault, Raised, Run, Scenario, StepRecord, Violation
 from pysedna.testing.convergence.world import Record, SimulatedClock, World
-from pysedna.testing.fake_client import FakeClient
+from pysedna.testing.fake.client import FakeClient
 
 _EPOCH = 1_767_225_600  # 2026-01-01, the creation time of a fake client's initial objects
 _SHIFT = 3661  # changes the hour, the minute and the second

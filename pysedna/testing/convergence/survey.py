@@ -7,10 +7,10 @@ from collections.abc import Sequence
 
 from informers import Object
 from informers.objects.models import kind_of
-from pysedna.apiserver import workloads
 from pysedna.controller import Owns, readiness
 from pysedna.controller.children.retention import Retention, Stored
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
+from pysedna.testing.apiserver import workloads
 from pysedna.testing.convergence import states
 from pysedna.testing.convergence.scenario import StepRecord
 from pysedna.testing.convergence.world import Record, World

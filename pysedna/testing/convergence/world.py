@@ -14,16 +14,16 @@ from informers import ApiError, ObjectKey
 from informers.kinds import JOB, NAMESPACE, POD
 from informers.objects.timestamps import rfc3339
 from informers.objects.views import Json
-from pysedna.apiserver import workloads
-from pysedna.apiserver.builtin.kinds import BUILT_IN
-from pysedna.apiserver.garbage.collector import GarbageCollector
-from pysedna.apiserver.garbage.object_graph import ObjectGraph
-from pysedna.apiserver.store import Event
 from pysedna.controller import Controller
 from pysedna.controller.children.marks import OWNER_UID
+from pysedna.testing.apiserver import workloads
+from pysedna.testing.apiserver.builtin.kinds import BUILT_IN
+from pysedna.testing.apiserver.garbage.collector import GarbageCollector
+from pysedna.testing.apiserver.garbage.object_graph import ObjectGraph
+from pysedna.testing.apiserver.store import Event
 from pysedna.testing.convergence.scenario import Scenario, StepRecord
 from pysedna.testing.convergence.states import title
-from pysedna.testing.fake_client import FakeClient, backend_of
+from pysedna.testing.fake.client import FakeClient, backend_of
 from workqueue.testing import FakeClock
 
 _SERVER_FIELDS = ("uid", "resourceVersion", "generation", "creationTimestamp", "managedFields")

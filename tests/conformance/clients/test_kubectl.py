@@ -19,7 +19,7 @@ from tests.support.waiting import eventually
 
 pytestmark = [
     pytest.mark.skipif(shutil.which("kubectl") is None, reason="no kubectl on the PATH"),
-    pytest.mark.slow,  # tests/localcluster/http/test_kubectl.py has the commands that matter most
+    pytest.mark.slow,  # tests/testing/cluster/http/test_kubectl.py has the commands that matter most
 ]
 
 

@@ -13,7 +13,7 @@ import pytest
 from kubernetes import config
 
 from informers.objects.views import Json
-from pysedna.localcluster import LocalCluster
+from pysedna.testing.cluster import LocalCluster
 from tests.support.api import Api
 from tests.support.cluster import Cluster
 

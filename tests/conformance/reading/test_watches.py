@@ -13,8 +13,8 @@ import urllib3
 
 from informers import ExpiredError, SharedInformer
 from informers.objects.views import Json
-from pysedna.localcluster import LocalCluster
 from pysedna.testing import ControlPlane
+from pysedna.testing.cluster import LocalCluster
 from tests.conformance.manifests import unscheduled_pod
 from tests.support.api import Api
 from tests.support.cluster import Cluster

@@ -10,7 +10,7 @@ from pysedna.controller import Controller, Manager
 from pysedna.controller.loop.controller import stepping, tick
 from pysedna.testing import FakeClient, FakeRecorder
 from pysedna.testing.convergence.process import Connection
-from pysedna.testing.fake_client import backend_of
+from pysedna.testing.fake.client import backend_of
 from workqueue.testing import FakeClock
 
 MOST_RECONCILES = 40

@@ -22,9 +22,9 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 
 from informers import AlreadyExistsError, ObjectKey, Resource, ServiceUnavailableError
 from informers.rest.request import Request
-from pysedna.apiserver.store import Event
 from pysedna.controller import Controller
 from pysedna.controller.loop.request_pool import one_by_one
+from pysedna.testing.apiserver.store import Event
 from pysedna.testing.convergence.process import Connection, Crash, Process
 from pysedna.testing.convergence.scenario import Scenario, StepRecord
 from pysedna.testing.convergence.world import SimulatedClock, World

@@ -25,7 +25,7 @@ from pysedna.controller.loop.controller import stepping, tick
 from pysedna.controller.loop.resync import Resync
 from pysedna.testing import FakeClient
 from pysedna.testing.convergence.process import Connection
-from pysedna.testing.fake_client import backend_of
+from pysedna.testing.fake.client import backend_of
 from workqueue.testing import FakeClock
 
 MAP, SECRET = ("v1", "ConfigMap"), ("v1", "Secret")

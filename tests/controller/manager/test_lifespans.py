@@ -13,8 +13,8 @@ import pytest
 
 from informers import ObjectKey
 from pysedna.controller import AdmissionRequest, Context, ControllerError, Manager, RunnableFailed
-from pysedna.localcluster import LocalCluster
 from pysedna.testing import FakeClient, assert_converges, local_webhooks, reconcile_once, running_manager
+from pysedna.testing.cluster import LocalCluster
 from tests.support.managers import RunManager
 from tests.support.waiting import TIMEOUT
 

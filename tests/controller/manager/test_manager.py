@@ -26,7 +26,7 @@ from pysedna.controller import (
     RunnableFailed,
     ShutdownTimeout,
 )
-from pysedna.localcluster import LocalCluster
+from pysedna.testing.cluster import LocalCluster
 from tests.support.cluster import Cluster
 from tests.support.http import http_get
 from tests.support.managers import RunManager

@@ -12,7 +12,7 @@ from pysedna.controller.children.marks import CONTROLLER
 from pysedna.controller.loop.controller import stepping
 from pysedna.testing import FakeClient
 from pysedna.testing.convergence.process import Connection
-from pysedna.testing.fake_client import backend_of
+from pysedna.testing.fake.client import backend_of
 from tests.controller.children.apps import (
     APP,
     DEPLOYMENT,

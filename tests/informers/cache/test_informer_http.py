@@ -9,8 +9,8 @@ from dataclasses import replace
 import pytest
 
 from informers import BackoffConfig, Client, ReflectorConfig, SharedInformer, SharedInformerFactory, SyncError
-from pysedna.localcluster import LocalCluster
 from pysedna.testing import ControlPlane
+from pysedna.testing.cluster import LocalCluster
 from tests.support.cluster import Cluster
 from tests.support.waiting import TIMEOUT, eventually
 

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from leaderelection import Config
-from pysedna.localcluster.cluster import kubeconfig
+from pysedna.testing.cluster.cluster import kubeconfig
 from tests.leaderelection.election_runs.candidate import Options
 from tests.leaderelection.election_runs.judge import judge
 from tests.leaderelection.election_runs.log import Entry, Log, Reader

@@ -10,9 +10,9 @@ from contextlib import suppress
 from unittest import mock
 
 from informers import AlreadyExistsError
-from pysedna.apiserver.store import Event
-from pysedna.localcluster import LocalCluster
-from pysedna.localcluster.state_file import StateFile
+from pysedna.testing.apiserver.store import Event
+from pysedna.testing.cluster import LocalCluster
+from pysedna.testing.cluster.state_file import StateFile
 from tests.leaderelection.election_runs.log import Log
 
 PORT = 8080
@@ -31,7 +31,7 @@ def main(path: str, state: str) -> None:
                 log("stored", spec.get("leaseTransitions") or 0, spec.get("holderIdentity") or "")
 
     with (
-        mock.patch("pysedna.localcluster.http.server.StateFile", LoggedStateFile),
+        mock.patch("pysedna.testing.cluster.http.server.StateFile", LoggedStateFile),
         LocalCluster(host="0.0.0.0", port=PORT, state=state, controllers=False, nodes=()) as cluster,
     ):
         namespace, _, name = LEASE.partition("/")

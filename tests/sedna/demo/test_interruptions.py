@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from pysedna.localcluster.processes.shim.pidfd import pidfd_open
+from pysedna.testing.cluster.processes.shim.pidfd import pidfd_open
 from tests.support.waiting import eventually
 
 DEMO = [sys.executable, "-m", "pysedna", "demo"]

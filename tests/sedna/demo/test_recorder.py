@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 
 from informers import Client
-from pysedna.localcluster import LocalCluster
 from pysedna.sedna.demo import StepFailed
 from pysedna.sedna.demo.history import History
 from pysedna.sedna.demo.recorder import Recorder
+from pysedna.testing.cluster import LocalCluster
 from tests.support.waiting import TIMEOUT
 
 

@@ -11,10 +11,10 @@ import pytest
 from informers import Client, Object, ObjectKey, Resource, SharedInformerFactory, retry_on_conflict
 from informers.errors import ConflictError
 from pysedna.controller import Manager, add_finalizer, remove_finalizer
-from pysedna.localcluster.controllers import setup_nodes
 from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import add_job_controller
 from pysedna.sedna.jobs.learning.lifecycle import WAITING_FOR_SAMPLES
+from pysedna.testing.cluster.controllers import setup_nodes
 from tests.sedna.jobs import make
 from tests.sedna.jobs.kinds import JOB_KINDS
 from tests.support.cluster import Cluster

@@ -12,9 +12,9 @@ import pytest
 from informers import Client, Object, ObjectKey
 from informers.errors import InformersError
 from pysedna.controller import Manager
-from pysedna.localcluster.controllers import setup_nodes
 from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import feature_extraction, federated_learning, joint_inference, reid
+from pysedna.testing.cluster.controllers import setup_nodes
 from tests.sedna.jobs import make
 from tests.sedna.jobs.recording_sink import RecordingSink
 from tests.support.cluster import Cluster

@@ -13,9 +13,9 @@ from informers import Client, ObjectKey, RequestTrace, yaml
 from informers.errors import InformersError
 from pysedna.cli.plugins import load_controllers
 from pysedna.controller import LeaderElection, Manager
-from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.status.manager_view import ManagerView
+from pysedna.testing.cluster import LocalCluster
 from tests.kube import all_kinds
 from tests.sedna.jobs import make
 from tests.support.managers import LONG_LEASE, RunningManager

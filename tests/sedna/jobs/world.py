@@ -26,7 +26,7 @@ from pysedna.controller.loop.controller import stepping
 from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.jobs import JobOptions
 from pysedna.testing import FakeClient
-from pysedna.testing.fake_client import backend_of
+from pysedna.testing.fake.client import backend_of
 from tests.support.waiting import TIMEOUT
 from workqueue import MonotonicClock
 from workqueue.testing import FakeClock

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import crds
+from pysedna.testing.cluster import LocalCluster
 from tests.sedna.scenarios.edge_site.network import loopback_only
 from tests.sedna.scenarios.edge_site.nodes import Node, RealNode, SimulatedNode
 from tests.sedna.scenarios.edge_site.program import sedna_program

@@ -14,7 +14,6 @@ from click.testing import CliRunner
 from informers import Client
 from pysedna.cli import cli
 from pysedna.controller import Manager
-from pysedna.localcluster import LocalCluster
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge.claims import NodeStatus
 from pysedna.sedna.jobs import federated_learning, reid
@@ -24,6 +23,7 @@ from pysedna.sedna.status.cluster_view import read_cluster
 from pysedna.sedna.status.diagnose import diagnose
 from pysedna.sedna.status.manager_view import ManagerView, add_status_page
 from pysedna.testing import FakeClient
+from pysedna.testing.cluster import LocalCluster
 from tests.support.managers import RunningManager
 from tests.support.waiting import eventually
 

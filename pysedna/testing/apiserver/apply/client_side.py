@@ -1,0 +1,40 @@
+"""The annotation of client-side `kubectl apply`, which lets kubectl change to server-side apply without conflicts."""
+
+from __future__ import annotations
+
+import msgspec
+
+from informers.objects.views import Json
+from pysedna.testing.apiserver import documents
+from pysedna.testing.apiserver.apply.fields import Fields, applied_fields, compare, difference
+from pysedna.testing.apiserver.apply.schema import Schema
+
+KUBECTL = "kubectl"
+"""The manager whose server-side apply takes over the fields of client-side apply and keeps its annotation current."""
+ANNOTATION = "kubectl.kubernetes.io/last-applied-configuration"
+
+
+def unchanged_fields(schema: Schema, live: Json) -> Fields:
+    """Return the fields that client-side apply has set and no other manager has changed since."""
+    annotation = ((live.get("metadata") or {}).get("annotations") or {}).get(ANNOTATION)
+    try:
+        last = documents.read(annotation) if annotation else {}
+    except ValueError:  # any client can write the annotation
+        return {}
+    if not isinstance(last, dict) or last.get("apiVersion") != live["apiVersion"]:
+        return {}
+    changed, removed = compare(schema, last, live)
+    return difference(difference(applied_fields(schema, last), changed), removed)
+
+
+def annotate(obj: Json, config: Json) -> Json:
+    """Return `obj`, to which kubectl applied `config`, with a current annotation if it has one."""
+    metadata = obj["metadata"]
+    if ANNOTATION not in (metadata.get("annotations") or {}):
+        return obj
+    last, given = dict(config), dict(config.get("metadata") or {})
+    if "annotations" in given:
+        given["annotations"] = {name: value for name, value in given["annotations"].items() if name != ANNOTATION}
+    last["metadata"] = given
+    text = msgspec.json.encode(last, order="sorted").decode() + "\n"
+    return {**obj, "metadata": {**metadata, "annotations": {**metadata["annotations"], ANNOTATION: text}}}

@@ -1,0 +1,279 @@
+"""Sets of fields, and the fields in which two objects differ.
+
+A set is a tree as in `managedFields`, whose elements are `f:spec`, `k:{"name":"x"}` or `v:"x"`. An element with nothing
+below it is a field. One with others below it is itself a field only if "." is among them. Sets share their parts, so
+they must not be changed.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+import msgspec
+
+from informers.objects.views import Json
+from pysedna.testing.apiserver.apply.schema import FREE, Schema
+
+Path = tuple[str, ...]
+Fields = dict[str, Any]
+FIELD: Fields = {}
+"""The tree below a field that has no others below it."""
+_ITSELF = {".": FIELD}
+"""The same, as other trees with a field would have it."""
+ABSENT: Any = object()
+"""The value of a field that a map does not have."""
+
+
+class SchemaError(ValueError):
+    """A value does not have the schema that its type requires."""
+
+    def __init__(self, path: Path, problem: str) -> None:
+        super().__init__(f"{format_path(path)}: {problem}" if path else problem)
+
+
+# Sets
+
+
+def check_value(tree: Any) -> Fields:
+    """Return the set in a `fieldsV1` from a client. Raises ValueError if it is none."""
+    if not isinstance(tree, dict):
+        raise ValueError(f"fieldsV1: expected an object, got {msgspec.json.encode(tree).decode()}")
+    found = {element: FIELD if element == "." else check_value(below) for element, below in tree.items()}
+    return FIELD if found == _ITSELF else found
+
+
+def paths(fields: Fields, above: Path = ()) -> Iterator[Path]:
+    """Yield the path of each field."""
+    for element, below in fields.items():
+        if element == ".":
+            yield above
+        elif below:
+            yield from paths(below, (*above, element))
+        else:
+            yield (*above, element)
+
+
+def union(fields: Fields, others: Fields) -> Fields:
+    """Return the fields that are in either set."""
+    result = {**others, **fields}
+    for element in fields.keys() & others.keys():
+        mine, theirs = fields[element], others[element]
+        if mine != theirs:
+            result[element] = union(mine or _ITSELF, theirs or _ITSELF)
+    return result
+
+
+def difference(fields: Fields, others: Fields) -> Fields:
+    """Return the fields that are not in `others`: `fields` itself if that is all of them."""
+    result = fields
+    for element, theirs in others.items():
+        mine = fields.get(element)
+        if mine is None:
+            continue
+        kept = {} if mine == theirs else difference(mine or _ITSELF, theirs or _ITSELF)
+        if kept is (mine or _ITSELF):
+            continue
+        if result is fields:
+            result = dict(fields)
+        if kept:
+            result[element] = FIELD if kept == _ITSELF else kept
+        else:
+            del result[element]
+    return result
+
+
+def format_path(path: Path) -> str:
+    """Format a path for messages: `.spec.containers[name="a"].image`."""
+    return "".join(map(_element_text, path))
+
+
+def _element_text(element: str) -> str:
+    kind, rest = element[0], element[2:]
+    if kind == "f":
+        return f".{rest}"
+    if kind == "k":
+        return "[" + ",".join(f"{name}={json.dumps(value)}" for name, value in json.loads(rest).items()) + "]"
+    return f"[={rest}]" if kind == "v" else f"[{rest}]"
+
+
+# Items of lists
+
+
+def _by_element(schema: Schema, items: Iterable[Any], path: Path = ()) -> dict[str, list[Any]]:
+    """Return the items of a set or a list with keys by their path element. Duplicates share an element."""
+    found: dict[str, list[Any]] = {}
+    for item in items:
+        element = element_of(schema, item, path)
+        if element in found:
+            found[element].append(item)
+        else:
+            found[element] = [item]
+    return found
+
+
+def element_of(schema: Schema, item: Any, path: Path = ()) -> str:
+    """Return the path element of an item of a set or a list with keys. Raises `SchemaError`."""
+    if not schema.keys:
+        if item is None or isinstance(item, (dict, list)):
+            raise SchemaError(path, "a set may hold scalars only")
+        return f"v:{_go_json(item)}"
+    if not isinstance(item, dict):
+        raise SchemaError(path, "associative list with keys may not have non-map elements")
+    defaults = schema.items.defaults if schema.items is not None else {}
+    keys = {}
+    for name in schema.keys:
+        value = item.get(name, defaults.get(name))
+        if value is not None:
+            keys[name] = value
+    if not keys:
+        names = " ".join(f'"{name}"' for name in schema.keys)
+        problem = f"associative list with keys has an element that omits all key fields [{names}]"
+        raise SchemaError(path, f"{problem} (and doesn't have default values for any key fields)")
+    return f"k:{_go_json(keys)}"
+
+
+def _go_json(value: Any) -> str:
+    encoded = msgspec.json.encode(value, order="sorted").decode()
+    for character in "<>&":
+        if character in encoded:
+            encoded = encoded.replace(character, f"\\u{ord(character):04x}")
+    return encoded
+
+
+# One object
+
+
+def applied_fields(schema: Schema, config: Json) -> Fields:
+    """Return the fields that an applied configuration sets. Raises `SchemaError`."""
+    return _collect_applied(schema, config, (), itself=False) or {}
+
+
+def _collect_applied(schema: Schema, value: Any, path: Path, *, itself: bool) -> Fields | None:
+    """Return the tree below a value of a configuration, or None if it sets no fields.
+
+    A map or list with fields below it is `itself` a field only if its parent does not declare it, such as an item of a
+    list.
+    """
+    form = schema.form(value)
+    if not schema.allows(form):
+        raise SchemaError(path, f"expected {schema.form(None)}, got {msgspec.json.encode(value).decode()}")
+    if schema.is_whole(form):
+        return FIELD
+    if not value:
+        return FIELD if itself or value != [] else None
+    tree = {".": FIELD} if itself else {}
+    if form == "map":
+        for name, child in value.items():
+            element, child_schema = f"f:{name}", schema.child(name)
+            if child_schema is None:
+                raise SchemaError((*path, element), "field not declared in schema")
+            below = _collect_applied(child_schema, child, (*path, element), itself=name not in schema.fields)
+            if below is not None:
+                tree[element] = below
+    else:
+        assert schema.items is not None
+        for element, items in _by_element(schema, value, path).items():
+            below = (
+                _collect_applied(schema.items, items[0], (*path, element), itself=True) if len(items) == 1 else FIELD
+            )
+            tree[element] = below or FIELD
+    return tree or None
+
+
+def with_declared_parents(schema: Schema, fields: Fields) -> Fields:
+    """Return `fields` and the declared fields that contain them."""
+    result = {}
+    for element, below in fields.items():
+        if below:
+            name = element[2:] if element[0] == "f" else None
+            inner = schema.items if name is None else schema.child(name)
+            if inner is not None:
+                below = with_declared_parents(inner, below)
+            if name in schema.fields:
+                below = {**below, **_ITSELF}
+        result[element] = below
+    return result
+
+
+# Two objects
+
+
+def compare(schema: Schema, old: Json, new: Json) -> tuple[Fields, Fields]:
+    """Return the fields that a new object changes or adds, and those that it removes. Raises `SchemaError`."""
+    changed: Fields = {}
+    removed: Fields = {}
+    if old != new:
+        _compare_maps(schema, old, new, changed, removed)
+    return changed, removed
+
+
+def _compare_maps(schema: Schema, old: Json, new: Json, changed: Fields, removed: Fields) -> None:
+    for name, after in new.items():
+        before = old.get(name, ABSENT)
+        if before is ABSENT:
+            changed[f"f:{name}"] = _all_fields(schema.child(name) or FREE, after)
+        elif before != after:
+            _compare(schema.child(name) or FREE, before, after, f"f:{name}", changed, removed)
+    for name in old.keys() - new.keys():
+        removed[f"f:{name}"] = _all_fields(schema.child(name) or FREE, old[name])
+
+
+def _compare_lists(schema: Schema, old: list[Any], new: list[Any], changed: Fields, removed: Fields) -> None:
+    assert schema.items is not None
+    before, after = _by_element(schema, old), _by_element(schema, new)
+    for element in before.keys() | after.keys():
+        olds, news = before.get(element, []), after.get(element, [])
+        if olds == news:
+            continue
+        if len(olds) == len(news) == 1:
+            _compare(schema.items, olds[0], news[0], element, changed, removed)
+            continue
+        if olds:
+            removed[element] = _all_fields_of_item(schema.items, olds)
+        if news:
+            changed[element] = _all_fields_of_item(schema.items, news)
+
+
+def _compare(schema: Schema, old: Any, new: Any, element: str, changed: Fields, removed: Fields) -> None:
+    """Add the fields in which two different values differ, below `element`."""
+    form = schema.form(old)
+    if form != schema.form(new):
+        removed[element] = _all_fields(schema, old)
+        changed[element] = _all_fields(schema, new)
+    elif schema.is_whole(form) or not (old or new):
+        changed[element] = FIELD
+    else:
+        changed_below: Fields = {}
+        removed_below: Fields = {}
+        if form == "map":
+            _compare_maps(schema, old or {}, new or {}, changed_below, removed_below)
+        else:
+            _compare_lists(schema, old or [], new or [], changed_below, removed_below)
+        if changed_below:
+            changed[element] = changed_below
+        if removed_below:
+            removed[element] = removed_below
+
+
+def _all_fields(schema: Schema, value: Any) -> Fields:
+    """Return the tree below a value that is a field with all its parts, whatever form they have."""
+    tree = {".": FIELD}
+    if value and isinstance(value, dict) and not schema.is_whole("map"):
+        declared, rest = schema.fields, schema.rest or FREE
+        for name, child in value.items():
+            whole = not isinstance(child, (dict, list))
+            tree[f"f:{name}"] = FIELD if whole else _all_fields(declared.get(name, rest), child)
+    elif value and isinstance(value, list) and not schema.is_whole("list"):
+        assert schema.items is not None
+        for element, items in _by_element(schema, value).items():
+            tree[element] = _all_fields_of_item(schema.items, items)
+    else:
+        return FIELD
+    return tree
+
+
+def _all_fields_of_item(schema: Schema, items: list[Any]) -> Fields:
+    """Return the tree below an item of a list. Duplicate items are one field."""
+    return _all_fields(schema, items[0]) if len(items) == 1 else FIELD

@@ -1,0 +1,168 @@
+"""Who owns which fields after a write, and what an object becomes when a manager applies a configuration.
+
+These are the rules of the API server, except for one fault of it: scaling a workload to its current size does not take
+`replicas` from its owner.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import reduce
+from typing import NamedTuple
+
+import msgspec
+
+from informers.objects.views import Json
+from pysedna.testing.apiserver.apply import client_side
+from pysedna.testing.apiserver.apply.fields import (
+    FIELD,
+    Fields,
+    Path,
+    applied_fields,
+    compare,
+    difference,
+    format_path,
+    paths,
+    union,
+    with_declared_parents,
+)
+from pysedna.testing.apiserver.apply.managers import Entry, Identity, Managers, cap_managers
+from pysedna.testing.apiserver.apply.merging import merge, remove_fields
+from pysedna.testing.apiserver.apply.schema import Schema
+
+_NEVER_OWNED = "name namespace creationTimestamp selfLink uid clusterName generation managedFields resourceVersion"
+_UNOWNED: Fields = {
+    "f:apiVersion": FIELD,
+    "f:kind": FIELD,
+    "f:metadata": {".": FIELD} | {f"f:{name}": FIELD for name in _NEVER_OWNED.split()},
+}
+BEFORE_FIRST_APPLY = "before-first-apply"
+
+
+class Writer(NamedTuple):
+    """The manager that writes, the subresource that it writes to, and the time."""
+
+    manager: str
+    subresource: str
+    now: str
+
+
+class Conflict(NamedTuple):
+    """A field that an apply would change, and its owner."""
+
+    owner: Identity
+    path: Path
+
+    @property
+    def message(self) -> str:
+        """Name the owner, as the API server does."""
+        owner = self.owner
+        subresource = f' with subresource "{owner.subresource}"' if owner.subresource else ""
+        version = f" using {owner.version}" if owner.operation == "Update" else ""
+        return f"conflict with {msgspec.json.encode(owner.manager).decode()}{subresource}{version}"
+
+
+class ConflictsError(Exception):
+    """An apply would change fields that other managers own. `causes` are those of the `Status` in the response."""
+
+    def __init__(self, conflicts: Iterable[Conflict]) -> None:
+        found = [(conflict.message, format_path(conflict.path)) for conflict in sorted(conflicts)]
+        self.causes = [
+            {"reason": "FieldManagerConflict", "message": message, "field": field} for message, field in found
+        ]
+        if len(found) == 1:
+            super().__init__("Apply failed with 1 conflict: " + ": ".join(found[0]))
+            return
+        lines: list[str] = []
+        for message in dict.fromkeys(message for message, _ in found):
+            lines.append(message.replace("conflict", "conflicts", 1) + ":")
+            lines += [f"- {field}" for owner, field in found if owner == message]
+        super().__init__(f"Apply failed with {len(found)} conflicts: " + "\n".join(lines))
+
+
+def update(schema: Schema, live: Json | None, new: Json, managers: Managers, writer: Writer) -> Managers:
+    """Return the managers after a create (`live` is None), replace or patch.
+
+    The writer takes the fields that it changes from all others.
+    """
+    changed, removed = compare(schema, _empty(schema, new) if live is None else live, new)
+    if not changed and not removed:
+        return managers
+    mine = difference(changed, _UNOWNED)
+    scaled = writer.subresource == "scale"
+    if scaled and all(difference(entry.fields, changed) is entry.fields for entry in managers.values()):
+        mine = {}  # scaling does not make an owner for a field that had none
+    result = _release(managers, changed, removed)
+    if mine:
+        version = new["apiVersion"]
+        identity = Identity(writer.manager, "Update", writer.subresource, version)
+        before = result.get(identity)
+        fields = mine if before is None else union(before.fields, mine)
+        result[identity] = Entry(fields, version, None if scaled else writer.now)
+    return cap_managers(result)
+
+
+def _empty(schema: Schema, obj: Json) -> Json:
+    return {**schema.empty, "apiVersion": obj["apiVersion"], "kind": obj["kind"]}
+
+
+def _release(managers: Managers, changed: Fields, removed: Fields) -> dict[Identity, Entry]:
+    """Return the managers without these fields; those that own nothing else are dropped."""
+    result = {}
+    for identity, entry in managers.items():
+        kept = difference(difference(entry.fields, changed), removed)
+        if kept:
+            result[identity] = entry if kept is entry.fields else entry._replace(fields=kept)
+    return result
+
+
+def apply(
+    schema: Schema, live: Json | None, config: Json, managers: Managers, writer: Writer, *, force: bool
+) -> tuple[Json, Managers]:
+    """Return what `live` becomes when the writer applies `config`, and its managers.
+
+    The writer owns exactly the fields in `config`. A field that it applied before, does not apply now, and that no
+    other manager owns, is removed. Raises `ConflictsError` unless `force` is set, and `SchemaError`.
+    """
+    if live is not None and not managers:
+        managers = update(schema, None, live, {}, writer._replace(manager=BEFORE_FIRST_APPLY))
+    identity = Identity(writer.manager, "Apply", writer.subresource, "")
+    before = managers.get(identity)
+    mine = applied_fields(schema, config)
+    others = {other: entry for other, entry in managers.items() if other != identity}
+    old = _empty(schema, config) if live is None else live
+    new: Json = merge(schema, old, config)
+    if before is not None:
+        owned = reduce(union, (entry.fields for entry in others.values()), mine)
+        new = _prune(schema, new, before.fields, owned)
+    changed, removed = compare(schema, old, new)
+    if not force:
+        _check_conflicts(schema, live, others, changed, writer)
+    result = _release(others, changed, removed)
+    mine = difference(mine, _UNOWNED)
+    if mine:
+        time = writer.now if old != new else before.time if before is not None else None
+        result[identity] = Entry(mine, config["apiVersion"], time)
+    return new, result
+
+
+def _prune(schema: Schema, new: Json, before: Fields, owned: Fields) -> Json:
+    """Return `new` without the fields that are in `before` but no longer owned."""
+    if not difference(before, owned):
+        return new
+    gone = difference(with_declared_parents(schema, before), with_declared_parents(schema, owned))
+    result: Json = remove_fields(schema, new, gone)
+    return result
+
+
+def _check_conflicts(schema: Schema, live: Json | None, others: Managers, changed: Fields, writer: Writer) -> None:
+    conflicts = [
+        Conflict(other, path)
+        for other, entry in others.items()
+        for path in paths(difference(entry.fields, difference(entry.fields, changed)))
+    ]
+    if conflicts and live is not None and writer.manager == client_side.KUBECTL:
+        migrated = set(paths(client_side.unchanged_fields(schema, live)))
+        conflicts = [conflict for conflict in conflicts if conflict.path not in migrated]
+    if conflicts:
+        raise ConflictsError(conflicts)

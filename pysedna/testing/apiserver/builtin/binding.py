@@ -1,0 +1,27 @@
+"""Binds a pod to a node, like the subresource `pods/binding`."""
+
+from informers.errors import BadRequestError
+from informers.objects.timestamps import rfc3339
+from informers.objects.views import Json
+from pysedna.testing.apiserver.store.failures import FieldError, conflict, invalid
+from pysedna.testing.apiserver.store.types import ResourceType, Stored
+
+
+def bind_pod(resource: ResourceType, pod: Stored, binding: Json, now: float) -> Json:
+    """Return the pod with the node from a Binding. Raises ConflictError if it already has one or is being deleted."""
+    obj, name = pod.object, pod.key.name
+    if binding["metadata"].get("name") != name:
+        raise BadRequestError("name in URL does not match name in Binding object")
+    node = (binding.get("target") or {}).get("name")
+    if not node:
+        raise invalid("", "Binding", name, [FieldError.required("target.name")])
+    current = obj["spec"].get("nodeName")
+    if current:
+        raise conflict(resource, name, f'pod {name} is already assigned to node "{current}"', word="pods/binding")
+    if "deletionTimestamp" in obj["metadata"]:
+        raise conflict(resource, name, f"pod {name} is being deleted", word="pods/binding")
+    condition = {"type": "PodScheduled", "status": "True", "lastTransitionTime": rfc3339(now)}
+    status = obj.get("status") or {}
+    others = [other for other in status.get("conditions") or [] if other.get("type") != "PodScheduled"]
+    spec = {**obj["spec"], "nodeName": node}
+    return {**obj, "spec": spec, "status": {**status, "conditions": [*others, condition]}}

@@ -1,0 +1,120 @@
+"""An index of all objects by uid, owner and namespace, for the controllers that deal with every kind.
+
+Kubernetes builds such a graph from one informer per kind (`GraphBuilder` in `pkg/controller/garbagecollector`). Here
+the store updates it with each write, so it is never behind and needs no thread or watch, however many kinds there are.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING
+
+from informers import Object
+
+if TYPE_CHECKING:
+    from pysedna.testing.apiserver.registry.backend import Registry
+    from pysedna.testing.apiserver.registry.kinds import Kind
+    from pysedna.testing.apiserver.store import Event, Json
+
+    Listener = Callable[[Json | None, Json | None], None]
+
+
+class ObjectGraph:
+    """The metadata of all objects of a backend. Create and update it on the backend's thread, read it on any."""
+
+    def __init__(self, backend: Registry) -> None:
+        self._backend = backend
+        self._lock = threading.RLock()
+        self._objects: dict[str, Json] = {}
+        self._by_owner: dict[str, set[str]] = {}
+        self._by_namespace: dict[str, set[str]] = {}
+        self._deleted_owners: set[str] = set()
+        self._listeners: list[Listener] = []
+        self._read_kinds()
+        for kind in self._kinds.values():
+            for stored in backend.store.list(kind.resource).items:
+                self._update(stored.object["metadata"]["uid"], stored.object)
+
+    def on_commit(self, event: Event) -> None:
+        """Apply a write to the store."""
+        with self._lock:
+            if self._generation != self._backend.kinds.generation:
+                self._read_kinds()
+            obj = event.stored.object
+            self._update(obj["metadata"]["uid"], None if event.type == "DELETED" else obj)
+
+    def subscribe(self, listener: Listener) -> None:
+        """Call `listener(old, new)` with the metadata of all objects, then for each write. It must not block."""
+        with self._lock:
+            self._listeners.append(listener)
+            for obj in self._objects.values():
+                listener(None, obj["metadata"])
+
+    def get(self, uid: str) -> Object | None:
+        """Return the object with this uid, if it exists."""
+        return next(iter(self._select([uid])), None)
+
+    def dependents(self, uid: str) -> list[Object]:
+        """Return the objects with an owner reference to this uid."""
+        return self._select(self._by_owner.get(uid, ()))
+
+    def in_namespace(self, namespace: str) -> list[Object]:
+        """Return the objects in a namespace."""
+        return self._select(self._by_namespace.get(namespace, ()))
+
+    def was_deleted(self, owner_uid: str) -> bool:
+        """Whether the owner of an existing object has been deleted, as opposed to never seen."""
+        with self._lock:
+            return owner_uid in self._deleted_owners
+
+    def served_kind(self, api_version: str, kind: str) -> Kind | None:
+        """Return any served version of a kind, or None if there is none."""
+        return self._kinds.get((api_version.rpartition("/")[0], kind))
+
+    def _read_kinds(self) -> None:
+        self._generation: int = self._backend.kinds.generation
+        self._kinds: dict[tuple[str, str], Kind] = {
+            (kind.resource.group, kind.resource.kind): kind for kind in self._backend.kinds if not kind.review
+        }
+
+    def _select(self, uids: Iterable[str]) -> list[Object]:
+        """Return objects in a version that clients can request, which the stored version need not be."""
+        with self._lock:
+            objects = [self._objects[uid] for uid in sorted(uids) if uid in self._objects]
+        return [
+            Object.from_dict({"apiVersion": kind.api_version, "kind": obj["kind"], "metadata": obj["metadata"]})
+            for obj in objects
+            if (kind := self.served_kind(obj["apiVersion"], obj["kind"]))
+        ]
+
+    def _update(self, uid: str, obj: Json | None) -> None:
+        old = self._objects.pop(uid, {}).get("metadata")
+        new = None if obj is None else obj["metadata"]
+        if obj is not None:
+            self._objects[uid] = obj
+        elif uid in self._by_owner:
+            self._deleted_owners.add(uid)
+        _reindex(self._by_namespace, uid, _namespaces(old), _namespaces(new))
+        _reindex(self._by_owner, uid, owner_uids(old), owner_uids(new))
+        self._deleted_owners -= {owner for owner in owner_uids(old) if owner not in self._by_owner}
+        for listener in self._listeners:
+            listener(old, new)
+
+
+def owner_uids(metadata: Json | None) -> set[str]:
+    """Return the uids in the owner references of an object."""
+    return {reference.get("uid", "") for reference in (metadata or {}).get("ownerReferences") or ()}
+
+
+def _namespaces(metadata: Json | None) -> set[str]:
+    return {metadata.get("namespace", "")} if metadata else set()
+
+
+def _reindex(index: dict[str, set[str]], uid: str, old: set[str], new: set[str]) -> None:
+    for key in new - old:
+        index.setdefault(key, set()).add(uid)
+    for key in old - new:
+        index[key].remove(uid)
+        if not index[key]:
+            del index[key]

@@ -1,0 +1,168 @@
+"""Asks webhooks about a write: first those that may change the object, one after the other, then the validating ones.
+
+Other writes happen in the meantime. `pysedna.testing.apiserver.registry.writes` checks afterwards whether the object has
+changed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import uuid
+from collections.abc import Awaitable, Callable, Iterator
+
+import msgspec
+
+from informers.errors import ApiError, ForbiddenError
+from informers.key import ObjectKey
+from informers.objects.views import Json
+from pysedna.admission.review import Request
+from pysedna.testing.apiserver.registry.admission.configurations import GROUP
+from pysedna.testing.apiserver.registry.admission.matching import conditions_match, wanted_version
+from pysedna.testing.apiserver.registry.admission.responses import CallError, Verdict, internal_error, read
+from pysedna.testing.apiserver.registry.kinds import built_in
+from pysedna.testing.apiserver.registry.patches import json_patch
+from pysedna.testing.apiserver.store import ResourceType, Store
+from pysedna.testing.apiserver.store.metadata import same
+
+Call = Callable[[Json, bytes], Awaitable[bytes]]
+Complete = Callable[[Json], Json]
+_MUTATING, _VALIDATING = (built_in(f"{type}WebhookConfiguration").resource for type in ("Mutating", "Validating"))
+_log = logging.getLogger(__name__)
+
+
+def has_webhooks(store: Store, resource: ResourceType) -> bool:
+    """Whether webhooks may have to be asked about a resource. Their own configurations are exempt."""
+    return resource.group != GROUP and bool(store.count(_MUTATING) or store.count(_VALIDATING))
+
+
+class Review:
+    """The webhooks' part in one request.
+
+    `request` describes it without its objects. `versions`: all served versions of the resource. What webhooks warn of
+    is added to `warnings`.
+    """
+
+    def __init__(self, store: Store, call: Call, request: Request, versions: list[str], warnings: list[str]) -> None:
+        self._store = store
+        self._call = call
+        self._request = request
+        self._versions = versions
+        self._warnings = warnings
+
+    async def mutate(self, new: Json, old: Json | None, complete: Complete) -> Json:
+        """Return the object as the mutating webhooks want it. `complete` checks a patched object and adds defaults.
+
+        If one changes the object, earlier ones with the reinvocation policy IfNeeded are asked once more.
+        """
+        again: set[str] = set()
+        asked: set[str] = set()
+        for round in (1, 2):
+            changed = False
+            for name, webhook in self._webhooks(_MUTATING):
+                if round == 2 and name not in again:
+                    continue
+                verdict = await self._send(webhook, new, old, mutating=True)
+                if verdict is None:
+                    continue
+                wanted = apply_patch(new, verdict.patch, complete) if verdict.patch else new
+                if not same(new, wanted):
+                    new, changed = wanted, True
+                    again, asked = again | asked, set()
+                if webhook["reinvocationPolicy"] == "IfNeeded":
+                    asked.add(name)
+            if not changed:
+                break
+        return new
+
+    async def validate_deletion(self, old: Json) -> None:
+        """Ask all webhooks about a deletion, which none of them can change."""
+        for _, webhook in self._webhooks(_MUTATING):
+            verdict = await self._send(webhook, None, old, mutating=True)
+            if verdict is not None and verdict.patch:
+                name = f'admission webhook "{webhook["name"]}"'
+                raise internal_error(
+                    f"{name} attempted to modify the object, which is not supported for this operation"
+                )
+        await self.validate(None, old)
+
+    async def validate(self, new: Json | None, old: Json | None) -> None:
+        """Ask all validating webhooks at once. Raises the error of the first one that denies the request."""
+        calls = [self._send(webhook, new, old, mutating=False) for _, webhook in self._webhooks(_VALIDATING)]
+        for outcome in await asyncio.gather(*calls, return_exceptions=True):
+            if isinstance(outcome, BaseException):
+                raise outcome
+
+    def _webhooks(self, kind: ResourceType) -> Iterator[tuple[str, Json]]:
+        """All webhooks with a unique name, in the order of their configurations' names."""
+        for configuration in self._store.list(kind).items:
+            for webhook in configuration.object.get("webhooks") or ():
+                yield f"{configuration.key.name}/{webhook['name']}", webhook
+
+    async def _send(self, webhook: Json, new: Json | None, old: Json | None, *, mutating: bool) -> Verdict | None:
+        """Return the verdict of a webhook, or None if it is not asked or its failure is ignored. Raises ApiError."""
+        uid, name = str(uuid.uuid4()), webhook["name"]
+        request = msgspec.structs.replace(self._request, uid=uid, object=new, old_object=old)
+        if not request.name and new is not None:  # generated since the request came
+            request = msgspec.structs.replace(request, name=new["metadata"].get("name", ""))
+        version = wanted_version(webhook, request, self._versions, self._namespace_labels(request))
+        if version is None:
+            return None
+        body = _body(request, version)
+        if webhook.get("matchConditions") and not _conditions_met(webhook, msgspec.json.decode(body)["request"]):
+            return None
+        try:
+            verdict = read(name, uid, await self._call(webhook, body), mutating=mutating)
+        except CallError as error:
+            problem = f'failed calling webhook "{name}": {error}'
+            if webhook["failurePolicy"] == "Ignore":
+                _log.warning("%s; it is ignored", problem)
+                return None
+            raise internal_error(problem) from error
+        self._warnings += verdict.warnings
+        if verdict.error is not None:
+            raise verdict.error
+        return verdict
+
+    def _namespace_labels(self, request: Request) -> dict[str, str]:
+        obj = request.object
+        if request.resource.resource != "namespaces" or request.subresource or obj is None:
+            found = self._store.find(built_in("Namespace").resource, ObjectKey("", request.namespace))
+            obj = found.object if found is not None else None
+        return (obj["metadata"].get("labels") if obj is not None else None) or {}
+
+
+def apply_patch(obj: Json, patch: list[Json], complete: Complete) -> Json:
+    """Return a changed copy of an object. Raises InternalError if the patch cannot be applied."""
+    try:
+        return complete(json_patch(patch, obj))
+    except ApiError as error:
+        raise internal_error(error.message) from error
+
+
+def _conditions_met(webhook: Json, request: Json) -> bool:
+    """Whether the match conditions let a webhook be asked. Raises ForbiddenError if they cannot be evaluated."""
+    try:
+        return conditions_match(webhook["matchConditions"], request)
+    except ValueError as error:
+        if webhook["failurePolicy"] == "Ignore":
+            return False
+        resource = f"{request['resource']['resource']}.{request['resource']['group']}".rstrip(".")
+        raise ForbiddenError(f'{resource} "{request["name"]}" is forbidden: {error}') from error
+
+
+def _body(request: Request, version: str) -> bytes:
+    """The AdmissionReview, with the objects in the version that the webhook wants."""
+    body = msgspec.to_builtins(request)
+    body |= {
+        "requestKind": body["kind"],
+        "requestResource": body["resource"],
+        "requestSubResource": request.subresource,
+    }
+    body["resource"] = {**body["resource"], "version": version}
+    if version != request.resource.version and request.kind.group == request.resource.group:  # not a Scale
+        body["kind"] = {**body["kind"], "version": version}
+        for field in ("object", "oldObject"):
+            if body[field] is not None:
+                body[field]["apiVersion"] = f"{request.kind.group}/{version}"
+    return msgspec.json.encode({"kind": "AdmissionReview", "apiVersion": "admission.k8s.io/v1", "request": body})

@@ -1,0 +1,337 @@
+"""The API without HTTP: defaults, validation, admission and subresources on top of the store.
+
+Not thread-safe. Reads use `store` directly, writes go through `Writes`.
+"""
+
+import logging
+import secrets
+import time
+import uuid
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field, replace
+from typing import NoReturn, Protocol
+
+from informers.errors import BadRequestError, ForbiddenError
+from informers.key import ObjectKey
+from informers.objects.timestamps import rfc3339
+from informers.objects.views import Json
+from pysedna.testing.apiserver.builtin.defaults import set_defaults
+from pysedna.testing.apiserver.builtin.reading import read
+from pysedna.testing.apiserver.builtin.rules import hooks
+from pysedna.testing.apiserver.registry import crd
+from pysedna.testing.apiserver.registry.admission import configurations
+from pysedna.testing.apiserver.registry.kinds import SERVED, Kind, Kinds, built_in
+from pysedna.testing.apiserver.registry.managed_fields import Writer, server_side_apply, update_managed_fields
+from pysedna.testing.apiserver.store import Event, FieldError, Hooks, Store, Stored, invalid
+from pysedna.testing.apiserver.store.failures import UNSUPPORTED, unknown_fields
+from pysedna.testing.apiserver.store.naming import metadata_problems
+
+SUFFIX_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
+_log = logging.getLogger(__name__)
+_NAMESPACES = ("default", "kube-node-lease", "kube-public", "kube-system")
+_JOB_FIELDS = ("backoffLimitPerIndex", "manualSelector", "maxFailedIndexes", "podFailurePolicy", "successPolicy")
+
+
+@dataclass(frozen=True, slots=True)
+class WriteOptions:
+    """Options of a write. Unknown fields cause a warning, with `strict` an error, and with `quiet` neither.
+
+    `manager` owns the fields that the write changes; with `force`, an apply takes them from other managers.
+    """
+
+    dry_run: bool = False
+    strict: bool = False
+    quiet: bool = False
+    manager: str = "unknown"
+    force: bool = False
+    warnings: list[str] = field(default_factory=list)
+    """Collects what is sent to the client in addition to the response."""
+
+
+class SavedState(Protocol):
+    """Keeps the objects of a registry between its runs."""
+
+    version: int
+    """The newest resource version of the last run."""
+
+    def objects(self) -> Iterator[tuple[str, Json]]:
+        """Yield all objects, each with its qualified resource."""
+
+    def append(self, event: Event) -> None:
+        """Save one write before it is acknowledged."""
+
+    def reject(self, problem: str) -> NoReturn:
+        """Raise the error that says why the objects cannot be restored."""
+
+
+class Registry:
+    """The state of the cluster and the rules for changing it.
+
+    :param committed: called after each write
+    :param now: returns epoch seconds, for timestamps
+    :param new_suffix: returns the end of a generated name
+    :param standalone: no cluster surrounds the registry. It starts without namespaces and accepts objects in missing
+        ones, and it accepts the fields that the controllers of the embedded cluster do not implement.
+    """
+
+    def __init__(
+        self,
+        *,
+        state: SavedState | None,
+        committed: Callable[[Event], None],
+        history_limit: int = 10_000,
+        first_version: int = 1,
+        now: Callable[[], float] = time.time,
+        new_uid: Callable[[], str] = lambda: str(uuid.uuid4()),
+        new_suffix: Callable[[], str] = lambda: "".join(secrets.choice(SUFFIX_ALPHABET) for _ in range(5)),
+        standalone: bool = False,
+    ) -> None:
+        self.now = now
+        self._standalone = standalone
+        self.kinds = Kinds()
+        self._committed = committed
+        self._deleting_definitions: set[ObjectKey] = set()
+        self._namespaces = built_in("Namespace")
+        self._definitions = built_in("CustomResourceDefinition")
+        self.store = Store(
+            now=now,
+            new_uid=new_uid,
+            new_suffix=new_suffix,
+            version=state.version if state is not None else first_version,
+            history_limit=history_limit,
+            journal=state.append if state is not None else None,
+            committed=self._after,
+        )
+        for kind in SERVED:
+            self.store.register(kind.resource, self._built_in_hooks(kind))
+        if state is not None:
+            self._restore(state)
+        for name in () if standalone else _NAMESPACES:
+            if self.store.find(self._namespaces.resource, ObjectKey("", name)) is None:
+                self.store.create(self._namespaces.resource, {"metadata": {"name": name}})
+
+    def as_served(self, kind: Kind, stored: Stored) -> Json:
+        """The object in the API version of `kind`. Versions of a custom resource differ in nothing else."""
+        if stored.object["apiVersion"] == kind.api_version:
+            return stored.object
+        return {**stored.object, "apiVersion": kind.api_version}
+
+    # What a body must be
+
+    def decode(self, kind: Kind, old: Json | None, body: Json, subresource: str | None, options: WriteOptions) -> Json:
+        """Check the kind of an object, and return it with its defaults and without its unknown fields.
+
+        `old` is the object that the write changes, if it exists.
+        """
+        name, api_version = kind.resource.kind, kind.api_version
+        if kind.custom is not None and not body.get("kind"):
+            raise BadRequestError(
+                f"the object provided is unrecognized (must be of type {name}): Object 'Kind' is missing"
+            )
+        default = api_version if kind.custom is None else ""
+        found = (str(body.get("apiVersion") or default), str(body.get("kind") or name))
+        if found != (api_version, name):
+            if kind.custom is not None and found[0] == api_version:
+                problem = FieldError.invalid("kind", found[1], f"must be {name}")
+                raise invalid(kind.resource.group, found[1], str(metadata_of(body).get("name", "")), [problem])
+            version = found[0].rpartition("/")[2]
+            if kind.custom is not None and found[1] == name:
+                text = f"the API version in the data ({found[0]}) does not match the expected API version"
+                raise BadRequestError(f"{text} ({api_version})")
+            text = f'{found[1]} in version "{version}" cannot be handled as a {name}: it is {found[0]}, {found[1]}'
+            raise BadRequestError(text)
+        obj = {**body, "apiVersion": api_version, "kind": name}
+        obj, dropped = read(kind.resource, obj, old)
+        if kind.custom is not None:
+            obj, unknown = kind.custom.schema.prune(obj)
+            dropped += unknown
+        elif name == "Job" and not self._standalone:
+            _check_job(obj)
+        if dropped and options.strict:
+            raise unknown_fields(kind.resource, sorted(dropped))
+        if not options.quiet:
+            options.warnings.extend(f'unknown field "{path}"' for path in sorted(dropped))
+        if kind.custom is not None:
+            return kind.custom.schema.default(obj)
+        if subresource == "status":
+            return obj
+        return set_defaults(kind.resource, obj)
+
+    def check_namespace(self, kind: Kind, namespace: str, obj: Json) -> None:
+        """Raise an error if the namespace does not exist or is terminating."""
+        given = obj["metadata"].get("namespace")
+        if given and given != namespace:
+            return  # the store raises the error for this
+        look_up = self.store.find if self._standalone else self.store.get
+        found = look_up(self._namespaces.resource, ObjectKey("", namespace))
+        if found is not None and "deletionTimestamp" in found.object["metadata"]:
+            name = obj["metadata"].get("name", "")
+            text = f"unable to create new content in namespace {namespace} because it is being terminated"
+            cause = {
+                "reason": "NamespaceTerminating",
+                "message": f"namespace {namespace} is being terminated",
+                "field": "metadata.namespace",
+            }
+            details = {"name": name, "kind": kind.resource.plural, "causes": [cause]}
+            details |= {"group": kind.resource.group} if kind.resource.group else {}
+            raise ForbiddenError(f'{kind.resource.qualified} "{name}" is forbidden: {text}', details=details)
+
+    # Who owns a field
+
+    def update_managed_fields(
+        self, kind: Kind, old: Json | None, obj: Json, subresource: str | None, options: WriteOptions
+    ) -> Json:
+        """Return a decoded object with the managers of its fields after this write."""
+        return update_managed_fields(kind.resource, old, obj, self._writer(subresource, options))
+
+    def server_side_apply(
+        self, kind: Kind, old: Json | None, config: Json, subresource: str | None, options: WriteOptions
+    ) -> Json:
+        """Return what an object becomes by server-side apply. Raises `ConflictError` for fields of other managers."""
+        resource = replace(kind.resource, version=kind.version)
+        with decoding(kind.resource.kind):
+            obj = server_side_apply(resource, old, config, self._writer(subresource, options), force=options.force)
+        problems = kind.custom.schema.null_problems(obj) if kind.custom is not None else []
+        if problems:
+            raise invalid(kind.resource.group, kind.resource.kind, obj["metadata"].get("name", ""), problems)
+        return self.decode(kind, old, obj, subresource, options)
+
+    def _writer(self, subresource: str | None, options: WriteOptions) -> Writer:
+        return Writer(options.manager, subresource or "", rfc3339(self.now()))
+
+    # Hooks of the store
+
+    def _built_in_hooks(self, kind: Kind) -> Hooks:
+        if kind.resource.kind.endswith("WebhookConfiguration"):
+            return Hooks(configurations.preparer(kind.resource))
+        if kind != self._definitions:
+            return hooks(kind.resource, self.store)
+
+        def prepare(obj: Json, old: Json | None, subresource: str | None) -> Json:
+            if subresource is None:
+                with decoding(kind.resource.kind):
+                    obj = crd.prepare(obj, old, now=rfc3339(self.now()))
+                    for served in crd.kinds(obj):  # raises an error for what could not be served or compiled
+                        assert served.custom is not None
+                        served.custom.schema.problems({})
+            return obj
+
+        return Hooks(prepare)
+
+    def _custom_hooks(self, kinds: list[Kind]) -> Hooks:
+        by_version = {kind.api_version: kind for kind in kinds}
+        storage = kinds[0].resource
+        warned: set[str] = set()
+
+        def prepare(obj: Json, old: Json | None, subresource: str | None) -> Json:
+            kind = by_version.get(obj["apiVersion"]) or kinds[0]
+            assert kind.custom is not None
+            obj = kind.custom.schema.default(obj)
+            problems = list(metadata_problems(storage, obj["metadata"]))
+            problems += kind.custom.schema.problems(obj, old)
+            for rule, why in kind.custom.schema.skipped_rules.items():
+                if rule not in warned:
+                    warned.add(rule)
+                    _log.warning("%s: only a real API server checks the rule %r: %s", storage.kind, rule, why)
+            if problems:
+                raise invalid(storage.group, storage.kind, obj["metadata"]["name"], problems)
+            return {**obj, "apiVersion": storage.api_version}
+
+        return Hooks(prepare)
+
+    # Definitions
+
+    def _after(self, event: Event) -> None:
+        if event.resource.kind == self._definitions.resource.kind:
+            if event.type == "DELETED":
+                self._deleting_definitions.discard(event.stored.key)
+                self._withdraw(event.stored.object)
+            else:
+                self.serve(event.stored.object, (event.previous.object if event.previous else {}).get("spec"))
+                if "deletionTimestamp" in event.stored.object["metadata"]:
+                    self._deleting_definitions.add(event.stored.key)
+        self._committed(event)
+
+    def serve(self, definition: Json, before: Json | None = None) -> None:
+        """Serve the kinds of a definition that has its defaults, unless its spec is the same as `before`."""
+        if definition["spec"] == before:
+            return
+        served = crd.kinds(definition)
+        self.kinds.remove(definition["metadata"]["name"])
+        for kind in served:
+            self.kinds.add(kind)
+        if served:
+            resource = served[0].resource
+            self.store.register(resource, self._custom_hooks(served))
+            self.store.restore(resource, _reread(served, [stored.object for stored in self.store.list(resource).items]))
+
+    def _withdraw(self, definition: Json) -> None:
+        served = self.kinds.named(definition["metadata"]["name"])
+        self.kinds.remove(definition["metadata"]["name"])
+        if served:
+            self.store.unregister(served[0].resource)
+
+    def settle(self) -> None:
+        """Delete the objects of terminating definitions, then the definitions."""
+        for key in list(self._deleting_definitions):
+            definition = self.store.get(self._definitions.resource, key)
+            served = self.kinds.named(key.name)
+            if served:
+                self.store.delete_collection(served[0].resource)
+                if self.store.count(served[0].resource):
+                    continue
+            metadata = definition.object["metadata"]
+            finalizers = [
+                finalizer for finalizer in metadata.get("finalizers") or [] if finalizer != crd.CLEANUP_FINALIZER
+            ]
+            if finalizers != metadata.get("finalizers"):
+                changed = {**definition.object, "metadata": {**metadata, "finalizers": finalizers}}
+                self.store.update(self._definitions.resource, key, changed)
+
+    def _restore(self, state: SavedState) -> None:
+        found: dict[str, list[Json]] = {}
+        for resource, obj in state.objects():
+            found.setdefault(resource, []).append(obj)
+        definitions = found.pop(self._definitions.resource.qualified, [])
+        self.store.restore(self._definitions.resource, definitions)
+        for definition in definitions:
+            self.serve(definition)
+            if "deletionTimestamp" in definition["metadata"]:
+                self._deleting_definitions.add(ObjectKey("", definition["metadata"]["name"]))
+        for resource, objects in found.items():
+            served = self.kinds.named(resource)
+            if not served:
+                state.reject(f"contains {resource}, but not their CustomResourceDefinition")
+            self.store.restore(served[0].resource, _reread(served, objects))
+
+
+def _reread(served: list[Kind], objects: Iterable[Json]) -> Iterator[Json]:
+    """Prune and default stored custom objects by the current schema of their version."""
+    schemas = {kind.api_version: kind.custom.schema for kind in served if kind.custom is not None}
+    for obj in objects:
+        schema = schemas.get(obj["apiVersion"])
+        yield schema.default(schema.prune(obj)[0]) if schema is not None else obj
+
+
+@contextmanager
+def decoding(kind: str) -> Iterator[None]:
+    """Turn exceptions caused by values of a wrong type into a 400, as a typed decoder would."""
+    try:
+        yield
+    except (AttributeError, KeyError, TypeError, ValueError) as error:
+        text = f'{kind} in version "v1" cannot be handled as a {kind}: {type(error).__name__}: {error}'
+        raise BadRequestError(text) from error
+
+
+def metadata_of(body: Json) -> Json:
+    metadata = body.get("metadata")
+    return metadata if isinstance(metadata, dict) else {}
+
+
+def _check_job(job: Json) -> None:
+    """Raise InvalidError for the fields that the Job controller would ignore."""
+    spec = job.get("spec") or {}
+    problems = [FieldError.forbidden(f"spec.{name}", UNSUPPORTED) for name in _JOB_FIELDS if spec.get(name)]
+    if problems:
+        raise invalid("batch", "Job", str(job["metadata"].get("name", "")), problems)

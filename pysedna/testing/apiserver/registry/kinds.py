@@ -1,0 +1,163 @@
+"""The kinds that the cluster serves: the stable built-in ones, and those of CustomResourceDefinitions."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
+
+from informers.objects.views import Json
+from pysedna.kinds import plural_of
+from pysedna.testing.apiserver.builtin.kinds import BUILT_IN, BuiltIn
+from pysedna.testing.apiserver.registry.jsonpath import JSONPath
+from pysedna.testing.apiserver.registry.schema import StructuralSchema
+from pysedna.testing.apiserver.store import ResourceType
+
+READ_VERBS = ("get", "list", "watch")
+WRITE_VERBS = ("create", "delete", "deletecollection", "patch", "update")
+
+
+@dataclass(frozen=True, slots=True)
+class Kind:
+    """One served version of a resource. `custom` holds its part of the CustomResourceDefinition, if it has one."""
+
+    resource: ResourceType
+    version: str
+    singular: str
+    list_kind: str
+    short_names: tuple[str, ...] = ()
+    categories: tuple[str, ...] = ()
+    subresources: tuple[str, ...] = ()
+    returns_deleted: bool = False
+    """Whether the response to a delete is the object instead of a Status."""
+    review: bool = False
+    """Whether an object is a question that is answered and not stored."""
+    custom: CustomVersion | None = field(default=None, compare=False)
+
+    @property
+    def api_version(self) -> str:
+        group = self.resource.group
+        return f"{group}/{self.version}" if group else self.version
+
+    @property
+    def verbs(self) -> list[str]:
+        if self.review:
+            return ["create"]
+        without = {"deletecollection"} if self.resource.plural == "namespaces" else set()
+        return sorted({*READ_VERBS, *WRITE_VERBS} - without)
+
+
+def _to_kind(kind: BuiltIn) -> Kind:
+    resource = kind.resource
+    return Kind(
+        resource,
+        resource.version,
+        resource.kind.lower(),
+        f"{resource.kind}List",
+        kind.short_names,
+        kind.categories,
+        kind.subresources,
+        kind.returns_deleted,
+    )
+
+
+SERVED: tuple[Kind, ...] = tuple(map(_to_kind, BUILT_IN.values()))
+"""The built-in kinds whose objects are stored."""
+
+
+def _review(group: str, kind: str) -> Kind:
+    resource = ResourceType(group, "v1", kind, plural_of(kind), namespaced=kind.startswith("Local"))
+    return Kind(resource, "v1", kind.lower(), f"{kind}List", review=True)
+
+
+REVIEWS: tuple[Kind, ...] = (
+    _review("authentication.k8s.io", "SelfSubjectReview"),
+    _review("authorization.k8s.io", "LocalSubjectAccessReview"),
+    _review("authorization.k8s.io", "SelfSubjectAccessReview"),
+    _review("authorization.k8s.io", "SelfSubjectRulesReview"),
+    _review("authorization.k8s.io", "SubjectAccessReview"),
+)
+
+
+class Kinds:
+    """The served kinds by group, version and plural. Not thread-safe: used on the server's thread only."""
+
+    def __init__(self, kinds: Iterable[Kind] = SERVED + REVIEWS) -> None:
+        self._kinds: dict[tuple[str, str, str], Kind] = {}
+        self.generation = 0
+        """Changes with the served kinds. Clients use it to decide whether their copy of the OpenAPI is current."""
+        for kind in kinds:
+            self.add(kind)
+
+    def add(self, kind: Kind) -> None:
+        self._kinds[kind.resource.group, kind.version, kind.resource.plural] = kind
+        self.generation += 1
+
+    def remove(self, qualified: str) -> None:
+        """Stop serving a resource in all versions."""
+        self._kinds = {key: kind for key, kind in self._kinds.items() if kind.resource.qualified != qualified}
+        self.generation += 1
+
+    def find(self, group: str, version: str, plural: str) -> Kind | None:
+        return self._kinds.get((group, version, plural))
+
+    def named(self, qualified: str) -> list[Kind]:
+        """All served versions of a resource."""
+        return [kind for kind in self._kinds.values() if kind.resource.qualified == qualified]
+
+    def __iter__(self) -> Iterator[Kind]:
+        return iter(self._kinds.values())
+
+    def groups(self) -> dict[str, list[str]]:
+        """The versions of each group, the preferred one first."""
+        groups: dict[str, list[str]] = {}
+        for group, version, _ in self._kinds:
+            versions = groups.setdefault(group, [])
+            if version not in versions:
+                versions.append(version)
+        return {group: sorted(versions, key=version_priority) for group, versions in groups.items()}
+
+
+def version_priority(version: str) -> tuple[int, int, int, str]:
+    """Sort key: v2 before v1 before v1beta2 before v1alpha1 before anything else."""
+    match = re.fullmatch(r"v(\d+)(?:(alpha|beta)(\d+))?", version)
+    if match is None:
+        return (3, 0, 0, version)
+    stage = {None: 0, "beta": 1, "alpha": 2}[match[2]]
+    return (stage, -int(match[1]), -int(match[3] or 0), version)
+
+
+def built_in(kind: str) -> Kind:
+    """The built-in kind with this name."""
+    return next(served for served in SERVED if served.resource.kind == kind)
+
+
+@dataclass(frozen=True, slots=True)
+class Column:
+    """A printer column of a custom resource."""
+
+    name: str
+    type: str
+    path: JSONPath
+    format: str = ""
+    description: str = ""
+    priority: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class Scale:
+    """The dotted paths of a scale subresource."""
+
+    spec: str
+    status: str
+    selector: str
+
+
+@dataclass(frozen=True, slots=True)
+class CustomVersion:
+    """The schema, printer columns and scale subresource of one version of a CustomResourceDefinition."""
+
+    schema: StructuralSchema
+    openapi: Json
+    columns: tuple[Column, ...]
+    scale: Scale | None

@@ -1,0 +1,137 @@
+"""Keeps `metadata.managedFields` of stored objects by the rules of `pysedna.testing.apiserver.apply`."""
+
+import logging
+from collections.abc import Collection
+from typing import Any
+
+from informers.errors import BadRequestError, ConflictError, InternalError
+from informers.objects.views import Json
+from pysedna.testing.apiserver.apply import client_side, ownership
+from pysedna.testing.apiserver.apply.fields import SchemaError
+from pysedna.testing.apiserver.apply.managers import ManagedFields, Managers, encode, read
+from pysedna.testing.apiserver.apply.ownership import ConflictsError, Writer
+from pysedna.testing.apiserver.builtin.schemas import schema_of
+from pysedna.testing.apiserver.store.types import ResourceType
+
+__all__ = ["Writer", "server_side_apply", "update_managed_fields", "with_managers"]
+
+logger = logging.getLogger(__name__)
+
+_FIELD = "managedFields"
+
+
+def update_managed_fields(resource: ResourceType, old: Json | None, new: Json, writer: Writer) -> Json:
+    """Return `new` with its managers after a create (`old` is None), replace or patch. `new` has its defaults.
+
+    An object without managers stays without them, until a manager applies a configuration. If the managers cannot be
+    determined, they stay as they were, and the write continues.
+    """
+    before = None if old is None else old["metadata"].get(_FIELD)
+    entries = before
+    try:
+        managers = _initial_managers(resource, before, new, writer)
+        if managers or old is None:
+            live = None if old is None else _written_part(resource, old, writer)
+            managers = ownership.update(
+                schema_of(resource), live, _written_part(resource, new, writer), managers, writer
+            )
+        entries = _entries(managers, before)
+    except SchemaError:
+        pass  # the object is invalid, which its validation reports
+    except Exception:
+        logger.exception("cannot determine the managers of an object", extra={"resource": resource.qualified})
+    return with_managers(new, entries)
+
+
+def with_managers(obj: Json, entries: list[Json] | None) -> Json:
+    """Return the object with other `managedFields`, or without them."""
+    metadata = _without(obj["metadata"], (_FIELD,))
+    if entries:
+        metadata[_FIELD] = entries
+    return {**obj, "metadata": metadata}
+
+
+def server_side_apply(resource: ResourceType, old: Json | None, config: Json, writer: Writer, *, force: bool) -> Json:
+    """Return what an object (None if it does not exist) becomes by server-side apply, before defaults are added.
+
+    Raises `ConflictError` for fields of other managers unless `force` is set, `BadRequestError` if the configuration is
+    of another kind, and `InternalError` if it does not have the schema of this one.
+    """
+    found, expected = (config.get("apiVersion"), config.get("kind")), (resource.api_version, resource.kind)
+    if found != expected:
+        text = f"invalid object type: {found[0]}, Kind={found[1]}: expected {expected[0]}, Kind={expected[1]}"
+        raise BadRequestError(text)
+    metadata = config.get("metadata") or {}
+    if metadata.get(_FIELD) is not None:
+        raise BadRequestError("metadata.managedFields must be nil")
+    config = {**config, "metadata": metadata}
+    live = None if old is None else _written_part(resource, old, writer)
+    managers = read(None if old is None else old["metadata"].get(_FIELD))
+    part = _written_part(resource, config, writer)
+    try:
+        new, managers = ownership.apply(schema_of(resource), live, part, managers, writer, force=force)
+    except ConflictsError as error:
+        raise ConflictError(str(error), details={"causes": error.causes}) from error
+    except SchemaError as error:
+        name = f"{metadata.get('namespace', '')}/{metadata.get('name', '')}"
+        kind = f"{resource.group}/{resource.version}, Kind={resource.kind}"
+        text = f"failed to create typed patch object ({name}; {kind}): {error}"
+        raise InternalError(text) from error
+    result = with_managers(_with_other_part(resource, old, new, writer), encode(managers))
+    return client_side.annotate(result, config) if writer.manager == client_side.KUBECTL else result
+
+
+def _initial_managers(resource: ResourceType, before: Any, new: Json, writer: Writer) -> Managers:
+    """Return the managers before a write. A writer may replace them; an empty list removes those of built-in kinds."""
+    given = new["metadata"].get(_FIELD)
+    if given is None or writer.subresource or given == before:
+        return read(before)
+    if given in ([], [{}]):
+        return {} if resource.schema is None else read(before)
+    try:
+        return read(given)
+    except ValueError:
+        return read(before)  # like the API server
+
+
+def _entries(managers: Managers, before: Any) -> list[Json] | None:
+    if isinstance(before, ManagedFields) and managers is before.managers:
+        return before
+    return encode(managers)
+
+
+# Parts of an object
+
+
+def _reset_fields(resource: ResourceType, writer: Writer) -> tuple[Collection[str], Collection[str]]:
+    """Return the fields of an object, and those of its metadata, that the endpoint of a write does not change."""
+    if writer.subresource != "status":
+        return (("status",) if "status" in resource.subresources else ()), (_FIELD,)
+    if not resource.status_metadata:
+        return ("spec", "metadata"), ()
+    return ("spec",), (_FIELD, *resource.status_keeps)
+
+
+def _written_part(resource: ResourceType, obj: Json, writer: Writer) -> Json:
+    fields, metadata = _reset_fields(resource, writer)
+    part = _without(obj, fields)
+    if "metadata" in part:
+        part["metadata"] = _without(part["metadata"], metadata)
+    return part
+
+
+def _without(fields: Json, names: Collection[str]) -> Json:
+    result = dict(fields)
+    for name in names:
+        result.pop(name, None)
+    return result
+
+
+def _with_other_part(resource: ResourceType, old: Json | None, part: Json, writer: Writer) -> Json:
+    """Return the written part of an object together with the rest of the old one."""
+    if old is None:
+        return part
+    fields, metadata = _reset_fields(resource, writer)
+    result = {**{name: value for name, value in old.items() if name in fields}, **part}
+    kept = {name: value for name, value in old["metadata"].items() if name in metadata}
+    return {**result, "metadata": {**result["metadata"], **kept}}

@@ -1,0 +1,110 @@
+"""Applies patches: JSON patch (with the library jsonpatch), JSON merge patch, strategic merge patch.
+
+Server-side apply is in `pysedna.testing.apiserver.apply`; here is only what reads its body.
+"""
+
+import re
+from copy import deepcopy
+from typing import Any
+
+import jsonpatch
+import jsonpointer
+import msgspec
+
+from informers import yaml
+from informers.errors import BadRequestError, InvalidError, UnsupportedMediaTypeError
+from informers.objects.views import Json
+from pysedna.testing.apiserver import documents
+from pysedna.testing.apiserver.apply.schema import Schema
+from pysedna.testing.apiserver.registry.strategic_merge import strategic_merge
+
+JSON = "application/json-patch+json"
+MERGE = "application/merge-patch+json"
+STRATEGIC = "application/strategic-merge-patch+json"
+APPLY = "application/apply-patch+yaml"
+_MAX_OPERATIONS = 10_000
+_MAX_COPIED = 3 << 20
+"""Bytes that the copy operations of one patch may add, as in Kubernetes. A few dozen can fill any memory."""
+_MAY_DIFFER_IN_YAML = re.compile(rb"[\x7f-\xff]|\\u[dD]")
+"""Kubernetes reads the body of an apply request as YAML. Without these, the faster JSON parser has the same result."""
+
+
+def check(media_type: str, *, custom: bool) -> None:
+    """Raise 415 for unsupported media types, including strategic patches of custom resources."""
+    accepted = [JSON, MERGE, APPLY] if custom else [JSON, MERGE, STRATEGIC, APPLY]
+    if media_type not in accepted:
+        raise UnsupportedMediaTypeError(
+            f"the body of the request was in an unknown format - accepted media types include: {', '.join(accepted)}"
+        )
+
+
+def apply(media_type: str, patch: Any, target: Json, schema: Schema) -> Json:
+    """Return the patched copy of `target`. Raises 400 for a malformed patch, 422 for one that does not apply.
+
+    `schema` is that of the kind, for strategic merge patches.
+    """
+    if media_type == JSON:
+        try:
+            return json_patch(patch, target)
+        except InvalidError as error:
+            text = f"the server rejected our request due to an error in our request: {error.message}"
+            raise InvalidError(text) from error
+    if not isinstance(patch, dict):
+        raise BadRequestError(f"error decoding patch: json: cannot unmarshal {type(patch).__name__} into an object")
+    if media_type == STRATEGIC:
+        return strategic_merge(target, patch, schema)
+    result: Json = merge_patch(target, patch)
+    return result
+
+
+def read(media_type: str, body: bytes) -> Any:
+    """Decode a patch. Raises 400 if it is malformed."""
+    if media_type != APPLY or not _MAY_DIFFER_IN_YAML.search(body):
+        try:
+            return documents.read(body)
+        except ValueError as error:
+            if media_type != APPLY:
+                raise BadRequestError(f"error decoding patch: {error}") from error
+    try:
+        # The marker keeps `load` from falling back to JSON, which kubectl does and the server does not.
+        return documents.normalize(yaml.load(b"--- " + body if body.startswith(b"{") else body))
+    except ValueError as error:
+        raise BadRequestError(f"error decoding YAML: {error}") from error
+
+
+def json_patch(patch: Any, target: Json) -> Json:
+    """Return a copy of `target` changed by a JSON patch. Raises 400 for a malformed one, 422 if it does not apply."""
+    if not isinstance(patch, list) or any(not isinstance(operation, dict) for operation in patch):
+        raise BadRequestError("error decoding patch: json: cannot unmarshal, expected a list of operations")
+    if len(patch) > _MAX_OPERATIONS:
+        raise BadRequestError(f"The allowed maximum operations in a JSON patch is {_MAX_OPERATIONS}, got {len(patch)}")
+    try:
+        result = deepcopy(target)
+        copied = 0
+        for operation in patch:
+            if operation.get("op") == "copy":
+                copied += len(msgspec.json.encode(jsonpointer.resolve_pointer(result, operation["from"])))
+                if copied > _MAX_COPIED:
+                    raise InvalidError(f"the copy operations of a JSON patch may add at most {_MAX_COPIED} bytes")
+            result = jsonpatch.apply_patch(result, [operation], in_place=True)
+        result = documents.normalize(result)  # each operation can add levels
+    except (jsonpatch.JsonPatchException, jsonpointer.JsonPointerException, KeyError, TypeError) as error:
+        raise InvalidError(str(error)) from error
+    except (RecursionError, ValueError) as error:
+        raise BadRequestError(f"error applying patch: {error}") from error
+    if not isinstance(result, dict):
+        raise BadRequestError("error decoding patch: the result is not an object")
+    return result
+
+
+def merge_patch(target: Any, patch: Any) -> Any:
+    """Apply a JSON merge patch (RFC 7386). The result may share parts with `target`."""
+    if not isinstance(patch, dict):
+        return patch
+    result = dict(target) if isinstance(target, dict) else {}
+    for name, value in patch.items():
+        if value is None:
+            result.pop(name, None)
+        else:
+            result[name] = merge_patch(result.get(name), value)
+    return result

@@ -1,0 +1,100 @@
+"""Deleting objects: immediately, or after their finalizers and grace period.
+
+The rules are those of the API server's generic registry. Dependents are left to a garbage collector, which the
+finalizers `orphan` and `foregroundDeletion` instruct.
+"""
+
+from informers.objects.timestamps import rfc3339, unix_time
+from informers.objects.views import Json
+from pysedna.testing.apiserver.store.failures import FieldError, conflict, invalid
+from pysedna.testing.apiserver.store.history import Table
+from pysedna.testing.apiserver.store.types import DeleteOptions, Stored
+
+ORPHAN = "orphan"
+FOREGROUND = "foregroundDeletion"
+_DEFAULT_GRACE = 30
+
+
+def check(table: Table, old: Stored, options: DeleteOptions) -> None:
+    """Raise an error if an option is invalid or a precondition does not hold."""
+    if options.propagation not in (None, "", "Background", "Foreground", "Orphan"):
+        supported = ["Foreground", "Background", "Orphan", "nil"]
+        problem = FieldError.unsupported("propagationPolicy", options.propagation, supported)
+        raise invalid("meta.k8s.io", "DeleteOptions", "", [problem])
+    uid = old.object["metadata"]["uid"]
+    if options.uid and options.uid != uid:
+        text = (
+            f"the UID in the precondition ({options.uid}) does not match the UID in record ({uid}). "
+            "The object might have been deleted and then recreated"
+        )
+        raise conflict(table.resource, old.key.name, text, word=table.resource.kind)
+    if options.resource_version and options.resource_version != str(old.version):
+        text = (
+            f"the ResourceVersion in the precondition ({options.resource_version}) does not match the ResourceVersion "
+            f"in record ({old.version}). The object might have been modified"
+        )
+        raise conflict(table.resource, old.key.name, text, word=table.resource.kind)
+
+
+def mark(table: Table, old: Json, options: DeleteOptions, now: float) -> Json | None:
+    """Return the object marked for deletion, or None if it can be removed immediately.
+
+    A pod is always marked, though it may be removed right after that (see `is_finished`).
+    """
+    metadata = dict(old["metadata"])
+    finalizers = _finalizers(metadata.get("finalizers") or [], options.propagation)
+    grace = _grace(table, old, options)
+    held = bool(finalizers) or _has_other_holds(table, old)
+    if not held and not table.resource.graceful:
+        return None
+    if finalizers:
+        metadata["finalizers"] = finalizers
+    else:
+        metadata.pop("finalizers", None)
+    if "deletionTimestamp" not in metadata:
+        metadata["deletionTimestamp"] = rfc3339(now + grace)
+        metadata["deletionGracePeriodSeconds"] = grace
+        if metadata.get("generation"):
+            metadata["generation"] += 1
+        deleting = table.hooks.deleting
+        old = deleting(old) if deleting is not None else old
+    elif grace < metadata.get("deletionGracePeriodSeconds", 0):
+        # Another delete can only shorten the grace period, which starts at the first delete.
+        asked = unix_time(metadata["deletionTimestamp"], now) - metadata["deletionGracePeriodSeconds"]
+        metadata["deletionTimestamp"] = rfc3339(asked + grace)
+        metadata["deletionGracePeriodSeconds"] = grace
+    return {**old, "metadata": metadata}
+
+
+def is_finished(table: Table, new: Json) -> bool:
+    """Whether a marked object can be removed now."""
+    metadata = new["metadata"]
+    waiting = "deletionTimestamp" not in metadata or metadata.get("deletionGracePeriodSeconds", 0) != 0
+    return not waiting and not metadata.get("finalizers") and not _has_other_holds(table, new)
+
+
+def _finalizers(finalizers: list[str], propagation: str | None) -> list[str]:
+    if not propagation:
+        return finalizers
+    wanted = {"Orphan": [ORPHAN], "Foreground": [FOREGROUND]}.get(propagation, [])
+    kept = [finalizer for finalizer in finalizers if finalizer not in (ORPHAN, FOREGROUND) or finalizer in wanted]
+    return kept + [finalizer for finalizer in wanted if finalizer not in kept]
+
+
+def _grace(table: Table, old: Json, options: DeleteOptions) -> int:
+    """Return the grace period in seconds: 0 unless the object is a scheduled pod that has not finished."""
+    if not table.resource.graceful:
+        return 0
+    spec, metadata = old.get("spec") or {}, old["metadata"]
+    if not spec.get("nodeName") or (old.get("status") or {}).get("phase") in ("Failed", "Succeeded"):
+        return 0
+    grace = options.grace_period
+    if grace is None:
+        current = metadata.get("deletionGracePeriodSeconds")
+        grace = current if current is not None else spec.get("terminationGracePeriodSeconds", _DEFAULT_GRACE)
+    return 1 if grace < 0 else int(grace)
+
+
+def _has_other_holds(table: Table, obj: Json) -> bool:
+    pending = table.hooks.pending
+    return pending is not None and pending(obj)

@@ -1,0 +1,74 @@
+"""`Table`: the objects of one resource and the events of their recent changes."""
+
+from bisect import bisect_left, bisect_right, insort
+from collections.abc import Iterator, Mapping
+from operator import attrgetter
+
+from informers.key import ObjectKey
+from pysedna.testing.apiserver.store.types import Event, Hooks, ResourceType, Stored
+
+_version = attrgetter("version")
+
+
+class Table:
+    """The objects and events of one resource, sorted by path (`namespace/name` or `name`) like the keys in etcd."""
+
+    def __init__(self, resource: ResourceType, hooks: Hooks) -> None:
+        self.resource = resource
+        self.hooks = hooks
+        self.objects: dict[str, Stored] = {}
+        self.events: list[Event] = []
+        self.forgotten = 0
+        """The version of the newest event that was removed."""
+        self._paths: list[str] = []
+
+    def get(self, key: ObjectKey) -> Stored | None:
+        return self.objects.get(str(key))
+
+    def put(self, stored: Stored) -> None:
+        path = str(stored.key)
+        if path not in self.objects:
+            insort(self._paths, path)
+        self.objects[path] = stored
+
+    def remove(self, key: ObjectKey) -> None:
+        path = str(key)
+        del self.objects[path]
+        del self._paths[bisect_left(self._paths, path)]
+
+    def events_after(self, version: int, limit: int | None = None) -> list[Event]:
+        """Return the events after `version`, oldest first, at most `limit`."""
+        start = bisect_right(self.events, version, key=_version)
+        return self.events[start:] if limit is None else self.events[start : start + limit]
+
+    def overlay(self, version: int) -> dict[str, Stored | None]:
+        """Return how the state at `version` differs from the current one: the older object, or None if it did not
+        exist.
+        """
+        changed: dict[str, Stored | None] = {}
+        for event in self.events_after(version):
+            changed.setdefault(str(event.stored.key), event.previous)
+        return changed
+
+    def walk(self, start: str, namespace: str, overlay: Mapping[str, Stored | None]) -> Iterator[Stored]:
+        """Yield the objects from path `start` on, in order, of one namespace or all, with the changes in `overlay`
+        applied.
+        """
+        if overlay:
+            paths = sorted({*self._paths, *overlay})
+        else:
+            paths = self._paths
+        # "0" is the character after "/", so this is the first path after the namespace.
+        first = bisect_left(paths, max(start, f"{namespace}/") if namespace else start)
+        last = bisect_left(paths, f"{namespace}0") if namespace else len(paths)
+        for path in paths[first:last]:
+            stored = overlay[path] if path in overlay else self.objects.get(path)
+            if stored is not None:
+                yield stored
+
+    def forget(self, version: int) -> None:
+        """Remove the events up to and including `version`."""
+        count = bisect_right(self.events, version, key=_version)
+        if count:
+            self.forgotten = self.events[count - 1].version
+            del self.events[:count]

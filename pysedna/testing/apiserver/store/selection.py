@@ -1,0 +1,86 @@
+"""`Selection`: the objects that a list or watch includes, by namespace, labels and fields. Also the pages of a list."""
+
+import base64
+import binascii
+from dataclasses import dataclass
+from functools import lru_cache
+
+import msgspec
+
+from informers.errors import BadRequestError, SelectorError
+from informers.objects.selectors import FieldSelector, LabelSelector
+from informers.objects.views import Json
+from pysedna.testing.apiserver import documents
+from pysedna.testing.apiserver.store.types import ResourceType, Stored
+
+# Clients repeat the same few selectors.
+_parse_labels = lru_cache(LabelSelector.parse)
+_parse_fields = lru_cache(FieldSelector.parse)
+
+
+@dataclass(frozen=True, slots=True)
+class Selection:
+    """Selects objects of one resource."""
+
+    namespace: str
+    labels: LabelSelector
+    fields: FieldSelector
+
+    @classmethod
+    def parse(
+        cls, resource: ResourceType, namespace: str | None, label_selector: str | None, field_selector: str | None
+    ) -> "Selection":
+        """Parse the selectors. Raises `BadRequestError` for invalid syntax and for fields that the resource does not
+        support.
+        """
+        try:
+            labels = _parse_labels(label_selector or "")
+        except SelectorError as error:
+            raise BadRequestError(f"unable to parse requirement: {error}") from error
+        try:
+            fields = _parse_fields(field_selector or "")
+        except SelectorError as error:
+            raise BadRequestError(f"invalid selector: {error}") from error
+        unknown = fields.fields - {"metadata.name", "metadata.namespace", *resource.fields}
+        if unknown:
+            raise BadRequestError(f"field label not supported: {min(unknown)}")
+        return cls(namespace or "", labels, fields)
+
+    @property
+    def selective(self) -> bool:
+        return not (self.labels.empty and self.fields.empty)
+
+    def matches(self, stored: Stored) -> bool:
+        if self.namespace and stored.key.namespace != self.namespace:
+            return False
+        if not self.labels.matches(stored.object["metadata"].get("labels")):
+            return False
+        return self.fields.matches(stored.object)
+
+
+@dataclass(frozen=True, slots=True)
+class Listing:
+    """One page of a list: items sorted by key, their version, and how to continue."""
+
+    items: list[Stored]
+    version: int
+    continue_: str = ""
+    remaining: int | None = None
+    """Number of objects that follow. None if there are none, or if a selector makes it unknown."""
+
+
+def encode_continue(version: int, start: str) -> str:
+    token: Json = {"v": "meta.k8s.io/v1", "rv": version, "start": start}
+    return base64.urlsafe_b64encode(msgspec.json.encode(token)).decode().rstrip("=")
+
+
+def decode_continue(token: str) -> tuple[int, str]:
+    """Return the version and first path of a continue token; version -1 means the latest. Raises `BadRequestError`."""
+    try:
+        decoded = documents.read(base64.urlsafe_b64decode(token + "=" * (-len(token) % 4)))
+        version, start = decoded["rv"], decoded["start"]
+    except (binascii.Error, ValueError, KeyError, TypeError) as error:
+        raise BadRequestError(f"invalid continue token: continue key is not valid: {error}") from error
+    if not isinstance(version, int) or not isinstance(start, str) or decoded.get("v") != "meta.k8s.io/v1":
+        raise BadRequestError("invalid continue token: continue key is not valid: encoded version not recognized")
+    return version, start

@@ -1,0 +1,107 @@
+"""`Watch`: returns the events after a version from the store's history when it is polled.
+
+It buffers no events and remembers only its version, so an inactive reader costs nothing. If its version has been
+compacted, `poll` raises `ExpiredError`, like an ERROR event of the API server.
+"""
+
+from collections.abc import Callable
+from typing import Literal, NamedTuple
+
+from informers.objects.views import Json
+from pysedna.testing.apiserver.store.failures import too_old
+from pysedna.testing.apiserver.store.history import Table
+from pysedna.testing.apiserver.store.selection import Selection
+from pysedna.testing.apiserver.store.types import Event, Stored
+
+INITIAL_EVENTS_END = "k8s.io/initial-events-end"
+
+
+class WatchItem(NamedTuple):
+    """One event of a watch. `stored` is shared between all watches."""
+
+    type: Literal["ADDED", "MODIFIED", "DELETED", "BOOKMARK"]
+    stored: Stored
+
+
+class Watch:
+    """A watch of one resource. Created by `Store.watch`. Not thread-safe: its methods read the store."""
+
+    def __init__(
+        self,
+        table: Table,
+        selection: Selection,
+        *,
+        version: int,
+        bounds: Callable[[], tuple[int, int]],
+        initial: list[Stored],
+        end_bookmark: bool,
+    ) -> None:
+        self._table = table
+        self._selection = selection
+        self._bounds = bounds
+        self._initial = initial
+        self._end_bookmark = end_bookmark
+        self._begun = False
+        self.version = version
+        """The version up to which events were returned."""
+
+    def poll(self, limit: int | None = None) -> list[WatchItem]:
+        """Return the new events since the last poll, oldest first, about `limit` at most.
+
+        Raises `ExpiredError` if the events after `version` are no longer in the history.
+        """
+        if self._initial or self._end_bookmark:
+            return self._poll_initial(limit)
+        current, compacted = self._bounds()
+        # An active watch expires only if events of its own resource were removed.
+        if self.version < (self._table.forgotten if self._begun else compacted):
+            raise too_old(self.version, compacted)
+        self._begun = True
+        events = self._table.events_after(self.version, limit)
+        self.version = events[-1].version if limit is not None and len(events) == limit else max(current, self.version)
+        return [item for item in map(self._filter, events) if item is not None]
+
+    def _poll_initial(self, limit: int | None) -> list[WatchItem]:
+        taken = self._initial if limit is None else self._initial[:limit]
+        self._initial = self._initial[len(taken) :]
+        items = [WatchItem("ADDED", stored) for stored in taken]
+        if not self._initial and self._end_bookmark:
+            self._end_bookmark = False
+            items.append(self._bookmark({INITIAL_EVENTS_END: "true"}))
+        return items
+
+    def bookmark(self) -> WatchItem:
+        """Return a BOOKMARK event with the current version of this watch."""
+        return self._bookmark(None)
+
+    def _bookmark(self, annotations: dict[str, str] | None) -> WatchItem:
+        resource = self._table.resource
+        metadata: Json = {"resourceVersion": str(self.version)}
+        if annotations:
+            metadata["annotations"] = annotations
+        obj = {"kind": resource.kind, "apiVersion": resource.api_version, "metadata": metadata}
+        return WatchItem("BOOKMARK", Stored(resource.key("", ""), obj, self.version))
+
+    def _filter(self, event: Event) -> WatchItem | None:
+        """Return the event as this watch sees it: an object that starts to match is ADDED, one that no longer matches
+        DELETED.
+        """
+        selection = self._selection
+        if selection.namespace and event.stored.key.namespace != selection.namespace:
+            return None
+        if not selection.selective:
+            return WatchItem(event.type, event.stored)
+        before = event.previous is not None and selection.matches(event.previous)
+        if event.type == "DELETED":
+            return WatchItem("DELETED", event.stored) if before else None
+        if selection.matches(event.stored):
+            return WatchItem("MODIFIED" if before else "ADDED", event.stored)
+        if before and event.previous is not None:
+            return WatchItem("DELETED", last_state(event.previous, event.version))
+        return None
+
+
+def last_state(last: Stored, version: int) -> Stored:
+    """Return the last state of an object, with the version of the event that removed it."""
+    metadata = {**last.object["metadata"], "resourceVersion": str(version)}
+    return Stored(last.key, {**last.object, "metadata": metadata}, version)

@@ -1,0 +1,314 @@
+"""`LocalCluster`: starts a control plane, embedded or real, and its nodes, with a client and a kubeconfig for it."""
+
+from __future__ import annotations
+
+import inspect
+import json
+import os
+import sys
+import tempfile
+import threading
+import time
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import ExitStack
+from functools import partial
+from pathlib import Path
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, Literal
+
+from informers import BackoffConfig, Client, ReflectorConfig
+from informers.arguments import checked
+from informers.objects.models import ObjectLike, as_mapping
+from pysedna.testing.apiserver.registry.kinds import built_in
+from pysedna.testing.apiserver.store.naming import metadata_problems
+from pysedna.testing.cluster.errors import ClusterNotRunningError, StartError
+from pysedna.testing.cluster.http.pod_access import PodAccess
+from pysedna.testing.cluster.http.server import ApiServer
+from pysedna.testing.cluster.processes.nodes import ProcessNodes, check_allowed
+from pysedna.testing.cluster.processes.options import ProcessOptions
+
+if TYPE_CHECKING:
+    from pysedna.testing.cluster.controllers import NodeOptions
+    from pysedna.testing.control_plane.control_plane import ControlPlane
+
+
+class LocalCluster:
+    """An API server in this process, with controllers and nodes. A context manager.
+
+    A cluster cannot be started again after `stop`.
+
+    >>> with LocalCluster() as cluster:
+    ...     cluster.client.resource("v1", "Namespace").get("default")["status"]["phase"]
+    'Active'
+
+    :param control_plane: with ``"real"``, the same nodes join a real etcd, kube-apiserver and kube-controller-manager
+        (see `pysedna.testing.ControlPlane`). The options of the embedded API server are then refused: `host`, `port`,
+        `state` and `stall`.
+    :param host: the address to listen on. Everyone who can connect to it has full access.
+    :param port: the TCP port; 0 takes a free one.
+    :param state: an SQLite file that keeps all objects across restarts. By default they are only in memory.
+    :param controllers: without them there is only the API: no nodes, no garbage collection, and pods stay Pending.
+    :param nodes: the names of the nodes.
+    :param node_options: how nodes simulate their pods.
+    :param processes: the names of the nodes that run pods as processes of this machine instead, or True for all nodes.
+    :param process_options: how these nodes run their pods.
+    :param stall: seconds after which a client that does not read its watch is disconnected.
+    :raises ValueError: if the name of a node is invalid, repeated or unknown, or options contradict each other.
+    """
+
+    @checked
+    def __init__(
+        self,
+        *,
+        control_plane: Literal["embedded", "real"] = "embedded",
+        host: str = "127.0.0.1",
+        port: int = 0,
+        state: str | Path | None = None,
+        controllers: bool = True,
+        nodes: Sequence[str] = ("node-1",),
+        node_options: NodeOptions | None = None,
+        processes: bool | Sequence[str] = False,
+        process_options: ProcessOptions | None = None,
+        stall: float = 30.0,
+    ) -> None:
+        self._options: dict[str, Any] = {
+            "host": host,
+            "port": port,
+            "state": state,
+            "stall": stall,
+        }
+        _check_control_plane(control_plane, self._options)
+        if not 0 <= port <= 65535:
+            raise ValueError(f"port: expected a number from 0 to 65535, got {port}")
+        self._real = control_plane == "real"
+        self._with_controllers = controllers
+        self._nodes = _check_node_names(nodes)
+        self._node_options = node_options
+        self._process_names = _process_names(processes, self._nodes)
+        self._process_options = process_options if process_options is not None else ProcessOptions()
+        self._process_nodes: ProcessNodes | None = None
+        if self._process_names:
+            if not controllers:
+                raise ValueError("processes: pods only run with controllers=True")
+            check_allowed(host, self._process_options)
+        self._server: ApiServer | None = None
+        self._plane: ControlPlane | None = None
+        self._cleanup = ExitStack()
+        self._client: Client | None = None
+        self._kubeconfig: Path | None = None
+        self._controllers: threading.Thread | None = None
+        self._stop_controllers = threading.Event()
+        self._pid: int | None = None  # of the process that started it
+
+    def start(self) -> None:
+        """Start the cluster, and block until the API server listens.
+
+        :raises StartError: if the address cannot be used, or the system is Windows.
+        :raises StateFileError: if the state file is damaged, in use or not private.
+        :raises DirectoryError: if the directory of the process nodes cannot be used.
+        :raises pysedna.testing.ControlPlaneError: if the real control plane is not installed or does not start.
+        """
+        if sys.platform == "win32":
+            raise StartError(f"a local cluster needs Linux or macOS, but this system is {sys.platform}")
+        self._pid = os.getpid()
+        try:
+            if self._process_names:
+                self._process_nodes = ProcessNodes(self._process_names, self._process_options)
+                self._cleanup.callback(self._process_nodes.close)
+            self._kubeconfig = self._start_real() if self._real else self._start_embedded()
+            self._client = Client.from_kubeconfig(self.kubeconfig)
+            if self._with_controllers:
+                self._start_controllers(self._client)
+        except BaseException:
+            self._cleanup.close()
+            raise
+
+    def _start_embedded(self) -> Path:
+        nodes = self._process_nodes
+        access = PodAccess(nodes.layout, nodes.names) if nodes is not None else None
+        self._server = ApiServer(**self._options, first_version=_first_version(), pod_access=access)
+        self._server.start()
+        descriptor, path = tempfile.mkstemp(prefix="pysedna-", suffix=".kubeconfig")
+        self._cleanup.callback(Path(path).unlink, missing_ok=True)
+        with os.fdopen(descriptor, "w") as file:
+            json.dump(kubeconfig(self.address), file, indent=2)
+        return Path(path)
+
+    def _start_real(self) -> Path:
+        from pysedna.testing.cluster.real import start_control_plane
+
+        self._plane = start_control_plane(
+            self._cleanup, controllers=self._with_controllers, process_nodes=self._process_nodes
+        )
+        return Path(self._plane.kubeconfig)
+
+    def _start_controllers(self, client: Client) -> None:
+        from pysedna.controller import Manager
+        from pysedna.testing.apiserver.garbage.object_graph import ObjectGraph
+        from pysedna.testing.cluster.controllers import setup_controllers, setup_nodes
+        from pysedna.testing.cluster.volume_provisioner import setup_provisioner
+
+        # The server is on this machine and has few clients, so informers reconnect at once after an interruption.
+        reconnect = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.5))
+        manager = Manager(client, name="localcluster", http=None, reflector_config=reconnect)
+        simulated = [name for name in self._nodes if name not in self._process_names]
+        if server := self._server:
+
+            def index_objects() -> ObjectGraph:
+                graph = ObjectGraph(server.backend)
+                server.listeners.append(graph.on_commit)
+                return graph
+
+            setup_controllers(manager, server.call(index_objects))
+        else:
+            setup_provisioner(manager)
+        setup_nodes(manager, simulated, self._node_options, process_nodes=self._process_nodes)
+        self._controllers = threading.Thread(
+            target=manager.run, args=(self._stop_controllers,), name="localcluster-controllers", daemon=True
+        )
+        self._controllers.start()
+
+    @checked
+    def stop(self, timeout: float | None = None) -> bool:
+        """Stop the cluster and remove the kubeconfig.
+
+        :param timeout: seconds to wait for the controllers, and again for the server; None waits without a limit.
+        :return: False if a thread is still running.
+        """
+        if self._pid != os.getpid():  # a forked child must not stop the cluster of its parent
+            return True
+        stopped = True
+        if self._controllers is not None:
+            self._stop_controllers.set()
+            self._controllers.join(timeout)
+            stopped = not self._controllers.is_alive()
+        if self._client is not None:
+            self._client.close()
+            self._client = None
+        if self._server is not None:
+            stopped = self._server.stop(timeout) and stopped
+        self._cleanup.close()
+        self._plane = self._kubeconfig = None
+        return stopped
+
+    def __enter__(self) -> LocalCluster:
+        self.start()
+        return self
+
+    def __exit__(
+        self, type: type[BaseException] | None, value: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        self.stop()
+
+    @property
+    def address(self) -> str:
+        """`http://127.0.0.1:PORT`, or `https://...` with the real control plane."""
+        return self._running().address
+
+    @property
+    def kubeconfig(self) -> str:
+        """The path of a kubeconfig for this cluster. `stop` removes the file."""
+        if self._kubeconfig is None:
+            raise ClusterNotRunningError("the embedded cluster is not running")
+        return str(self._kubeconfig)
+
+    @property
+    def client(self) -> Client:
+        """A client for this cluster. `stop` closes it."""
+        if self._client is None:
+            raise ClusterNotRunningError("the embedded cluster is not running")
+        return self._client
+
+    @checked
+    def install_crds(self, definitions: Iterable[ObjectLike]) -> None:
+        """Create CustomResourceDefinitions, or update existing ones. They are served when this returns.
+
+        :param definitions: complete manifests, as dicts.
+        :raises informers.errors.InvalidError: if the server refuses a definition.
+        """
+        from pysedna.controller import create_or_update
+
+        if self._plane is not None:
+            self._plane.install_crds(definitions)
+            self._plane.restart_controllers()  # otherwise garbage collection ignores the new kinds for up to 30 seconds
+            return
+        resource = self.client.resource("apiextensions.k8s.io/v1", "CustomResourceDefinition")
+        for definition in map(as_mapping, definitions):
+            create_or_update(resource, definition, partial(_set_spec, definition["spec"]))
+
+    def compact(self) -> None:
+        """Drop the history, so that older resource versions and continue tokens get 410 Expired."""
+        server = self._running()
+        if isinstance(server, ApiServer):
+            server.call(server.backend.store.compact)
+        else:
+            server.compact()
+
+    def drop_watches(self) -> None:
+        """Close the connections of all watches."""
+        self._running().drop_watches()
+
+    def _running(self) -> ApiServer | ControlPlane:
+        if self._plane is not None:
+            return self._plane
+        if self._server is None:
+            raise ClusterNotRunningError("the embedded cluster has not been started")
+        return self._server
+
+
+def kubeconfig(address: str) -> dict[str, Any]:
+    """The content of a kubeconfig file for a cluster without authentication.
+
+    :param address: the URL of the API server, such as ``http://127.0.0.1:8001``.
+    """
+    return {
+        "apiVersion": "v1",
+        "kind": "Config",
+        "current-context": "pysedna",
+        "clusters": [{"name": "pysedna", "cluster": {"server": address}}],
+        "users": [{"name": "pysedna", "user": {}}],
+        "contexts": [{"name": "pysedna", "context": {"cluster": "pysedna", "user": "pysedna", "namespace": "default"}}],
+    }
+
+
+def _check_control_plane(control_plane: str, server_options: Mapping[str, Any]) -> None:
+    parameters = inspect.signature(LocalCluster).parameters
+    for name, value in server_options.items():
+        if control_plane == "real" and value != parameters[name].default:
+            raise ValueError(f"{name}: only the embedded control plane has this option, got {value!r}")
+
+
+def _set_spec(spec: Mapping[str, Any], definition: dict[str, Any]) -> None:
+    definition["spec"] = spec
+
+
+def _check_node_names(nodes: Sequence[str]) -> list[str]:
+    resource = built_in("Node").resource
+    for name in nodes:
+        # The name is also the value of the label kubernetes.io/hostname.
+        if any(metadata_problems(resource, {"name": name, "labels": {"kubernetes.io/hostname": name}})):
+            raise ValueError(f"nodes: invalid name {name!r}: use at most 63 of the characters a-z, 0-9, '-' and '.'")
+    twice = sorted(name for name, count in Counter(nodes).items() if count > 1)
+    if twice:
+        raise ValueError(f"nodes: repeated names: {', '.join(twice)}")
+    return [*nodes]
+
+
+def _process_names(processes: bool | Sequence[str], nodes: Sequence[str]) -> list[str]:
+    if isinstance(processes, bool):
+        return [*nodes] if processes else []
+    unknown = sorted(set(processes) - set(nodes))
+    if unknown:
+        raise ValueError(f"processes: unknown nodes: {', '.join(unknown)}; the nodes are {', '.join(nodes) or 'none'}")
+    return [*processes]
+
+
+def _first_version() -> int:
+    """The first resource version of a new cluster: the microseconds since 1970.
+
+    So a cluster that replaces another one on the same port is ahead of all versions that clients remember. Their
+    watches expire and they list again, instead of waiting until the new cluster reaches those versions. A write
+    takes much longer than a microsecond, so the versions of a cluster never overtake the clock.
+    """
+    return time.time_ns() // 1000

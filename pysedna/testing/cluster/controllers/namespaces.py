@@ -1,0 +1,103 @@
+"""The namespace controller, which empties deleted namespaces, and the one that creates default ServiceAccounts."""
+
+from __future__ import annotations
+
+import time
+from contextlib import suppress
+
+from informers import Event, Lister, Object, ObjectKey
+from informers.errors import AlreadyExistsError, ConflictError, ForbiddenError, KindNotFoundError, NotFoundError
+from informers.kinds import NAMESPACE, POD, SERVICE_ACCOUNT
+from informers.objects.timestamps import unix_time
+from pysedna.controller import Context, Manager, Result, Watch
+from pysedna.testing.apiserver.garbage.object_graph import ObjectGraph
+
+_FINALIZER = "kubernetes"
+_PAUSE, _LONGEST_PAUSE = 0.1, 5.0
+
+
+def setup_namespaces(manager: Manager, graph: ObjectGraph) -> None:
+    """Add both controllers to a manager."""
+    namespaces = manager.informers.informer(NAMESPACE).lister
+    manager.controller("namespaces", NAMESPACE, Namespaces(namespaces, graph), workers=2)
+    accounts = manager.informers.informer(SERVICE_ACCOUNT).lister
+    again = Watch(SERVICE_ACCOUNT, lambda account: [ObjectKey("", account.namespace)], predicates=[_default_deleted])
+    manager.controller("service-accounts", NAMESPACE, ServiceAccounts(namespaces, accounts), watches=[again])
+
+
+def _default_deleted(event: Event) -> bool:
+    return event.new is None and event.object.name == "default"
+
+
+class Namespaces:
+    """Deletes the objects in a terminating namespace, then removes the namespace's finalizer."""
+
+    def __init__(self, namespaces: Lister, graph: ObjectGraph) -> None:
+        self._namespaces = namespaces
+        self._graph = graph
+
+    def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
+        """Delete what can be deleted now in one namespace."""
+        namespace = self._namespaces.get(key)
+        if namespace is None:
+            return None
+        finalizers = (namespace.get("spec") or {}).get("finalizers") or ()
+        if namespace.deletion_timestamp is None or _FINALIZER not in finalizers:
+            return None
+        if self._delete_content(key.name, context):
+            return self._finalize(namespace, context)
+        # A finalizer may hold an object for long: wait a fifth of the time that the deletion has taken so far.
+        waited = time.time() - unix_time(namespace.deletion_timestamp, 0.0)
+        return Result(requeue_after=min(max(_PAUSE, waited / 5), _LONGEST_PAUSE))
+
+    def _delete_content(self, namespace: str, context: Context) -> bool:
+        """Delete the pods and, once they are gone, everything else. True if there was nothing left."""
+        objects = self._graph.in_namespace(namespace)
+        pods = [obj for obj in objects if (obj.api_version, obj.kind) == POD]
+        for obj in pods or objects:
+            if obj.deletion_timestamp is None:
+                resource = context.client.resource(obj.api_version, obj.kind)
+                with suppress(ConflictError, KindNotFoundError, NotFoundError):  # the next reconcile looks again
+                    resource.delete(obj.key, uid=obj.uid, propagation="Background")
+        return not objects
+
+    def _finalize(self, namespace: Object, context: Context) -> Result | None:
+        body = namespace.to_dict()
+        body["spec"] = {"finalizers": [name for name in body["spec"]["finalizers"] if name != _FINALIZER]}
+        try:
+            context.client.resource(NAMESPACE).replace(body, subresource="finalize")
+        except NotFoundError:
+            return None
+        except ConflictError:
+            return Result(requeue_after=_PAUSE)
+        return None
+
+
+class ServiceAccounts:
+    """Creates the ServiceAccount `default`, which pods use unless they name another one."""
+
+    def __init__(self, namespaces: Lister, accounts: Lister) -> None:
+        self._namespaces = namespaces
+        self._accounts = accounts
+
+    def reconcile(self, key: ObjectKey, context: Context) -> None:
+        """Create the account in one namespace if it is missing."""
+        namespace = self._namespaces.get(key)
+        if namespace is None:
+            return
+        if namespace.deletion_timestamp is not None or self._has_account(key.name):
+            return
+        account = {
+            "apiVersion": "v1",
+            "kind": "ServiceAccount",
+            "metadata": {"name": "default", "namespace": key.name},
+        }
+        try:
+            context.client.resource(SERVICE_ACCOUNT).create(account)
+        except AlreadyExistsError:
+            return
+        except (ForbiddenError, NotFoundError) as error:
+            context.log.debug("creating ServiceAccount %s/default failed: %s", key.name, error)
+
+    def _has_account(self, namespace: str) -> bool:
+        return self._accounts.get(ObjectKey(namespace, "default")) is not None

@@ -1,0 +1,159 @@
+"""Watch responses: one task per watch, which reads new events from the store's history.
+
+A write wakes the watches of its resource. Each of them has a position in the shared, bounded history instead of a queue
+of its own. A client that stops reading only blocks its own task, and is disconnected after `stall` seconds.
+"""
+
+import asyncio
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
+
+from aiohttp import web
+
+from informers.errors import ApiError
+from pysedna.testing.apiserver.representations import View, error_line
+from pysedna.testing.apiserver.store import Event, Watch
+
+_BATCH = 100
+
+
+class Wakeup:
+    """Wakes a watch when there may be new events, or when it must end."""
+
+    def __init__(self) -> None:
+        self.event = asyncio.Event()
+        self.ended = False
+        self.dropped = False
+        self._alarm: asyncio.TimerHandle | None = None
+
+    async def wait(self, until: float) -> None:
+        """Wait until the watch is woken, or until a time of the event loop.
+
+        The timer stays for the next call with the same time, because setting one takes longer than waking a watch.
+        """
+        if self._alarm is None or self._alarm.when() != until:
+            self.cancel_alarm()
+            self._alarm = asyncio.get_running_loop().call_at(until, self.event.set)
+        await self.event.wait()
+
+    def cancel_alarm(self) -> None:
+        if self._alarm is not None:
+            self._alarm.cancel()
+
+
+class Hub:
+    """The open watches by resource. Not thread-safe: used on the event loop only."""
+
+    def __init__(self) -> None:
+        self._watchers: dict[str, set[Wakeup]] = {}
+
+    def __len__(self) -> int:
+        return sum(map(len, self._watchers.values()))
+
+    @contextmanager
+    def subscribe(self, resource: str) -> Iterator[Wakeup]:
+        wakeup = Wakeup()
+        self._watchers.setdefault(resource, set()).add(wakeup)
+        try:
+            yield wakeup
+        finally:
+            self._watchers[resource].discard(wakeup)
+            wakeup.cancel_alarm()
+
+    def on_commit(self, event: Event) -> None:
+        """Wake the watches of the written resource. The deletion of a definition ends the watches of its objects."""
+        for wakeup in self._watchers.get(event.resource.qualified, ()):
+            wakeup.event.set()
+        if event.type == "DELETED" and event.resource.kind == "CustomResourceDefinition":
+            self.end(event.stored.key.name)
+
+    def end(self, resource: str | None = None, *, drop: bool = False) -> None:
+        """End the watches of a resource, or all watches. With `drop` the connections are cut instead of closed."""
+        for name, wakeups in self._watchers.items():
+            if resource in (None, name):
+                for wakeup in wakeups:
+                    wakeup.ended, wakeup.dropped = True, drop
+                    wakeup.event.set()
+
+
+async def stream(
+    request: web.BaseRequest,
+    watch: Watch | ApiError,
+    view: View,
+    wakeup: Wakeup,
+    *,
+    timeout: float,
+    bookmark_interval: float | None,
+    stall: float,
+) -> web.StreamResponse:
+    """Stream events until the watch times out, is ended or fails. A failure is sent as the last event."""
+    response = web.StreamResponse(headers={"Content-Type": "application/json", "Cache-Control": "no-cache, private"})
+    response.enable_chunked_encoding()
+    try:
+        await response.prepare(request)
+    except ConnectionError:  # the client has disconnected
+        return response
+    writer = _Writer(request, response, stall)
+    if isinstance(watch, ApiError):
+        await writer.send(error_line(watch.to_status()))
+        return response
+    loop = asyncio.get_running_loop()
+    deadline = loop.time() + timeout
+    bookmark_at = loop.time() + bookmark_interval if bookmark_interval else deadline
+    first = True
+    while not wakeup.dropped:
+        wakeup.event.clear()
+        ended = wakeup.ended  # read first, so that events from before the end are still sent
+        try:
+            items = watch.poll(_BATCH)
+        except ApiError as error:
+            await writer.send(error_line(error.to_status()))
+            break
+        lines = []
+        for item in items:
+            lines.append(view.line(item.type, item.stored, first=first))
+            first = False
+        if lines and not await writer.send(b"".join(lines)):
+            break
+        if len(items) >= _BATCH:
+            continue
+        if ended:
+            break
+        now = loop.time()
+        if bookmark_interval and now >= min(bookmark_at, deadline):
+            bookmark_at = now + bookmark_interval
+            bookmark = watch.bookmark()
+            if not await writer.send(view.line(bookmark.type, bookmark.stored, first=first)):
+                break
+        if now >= deadline:
+            break
+        await wakeup.wait(min(bookmark_at, deadline))
+    if wakeup.dropped and request.transport is not None:
+        request.transport.abort()
+    return response
+
+
+class _Writer:
+    """Writes to one client, and disconnects it when it stops reading."""
+
+    def __init__(self, request: web.BaseRequest, response: web.StreamResponse, stall: float) -> None:
+        self._request = request
+        self._response = response
+        self._stall = stall
+
+    async def send(self, data: bytes) -> bool:
+        """Send a part of the response. False if the client has disconnected or was disconnected."""
+        transport = self._request.transport
+        if transport is None:
+            return False
+        # A write cannot wait while the transport has room. Most clients keep up, so most events need no timer.
+        has_room = transport.get_write_buffer_size() + len(data) < transport.get_write_buffer_limits()[0]
+        try:
+            async with nullcontext() if has_room else asyncio.timeout(self._stall):
+                await self._response.write(data)
+        except TimeoutError:
+            transport.abort()
+            return False
+        except ConnectionError:
+            return False
+        return True

@@ -1,0 +1,78 @@
+"""Writes the files that containers find in their volumes."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection
+from pathlib import Path
+
+from pysedna.testing.cluster.errors import CreateContainerError
+from pysedna.testing.cluster.processes.volumes import Mount, Volume
+
+
+def prepare(volume: Volume) -> None:
+    """Create the files and directories of a volume.
+
+    :raises CreateContainerError: if a hostPath does not exist and may not be created.
+    """
+    if volume.host_path is not None:
+        _prepare_host_path(volume.path, *volume.host_path)
+        return
+    make_directory(volume.path)
+    if volume.files is None:
+        return
+    expected = {volume.path / name for name in volume.files}
+    for path in [*volume.path.rglob("*")]:  # keys may have been removed since a container was last started
+        if path not in expected and path.is_file() and not path.is_symlink():
+            path.unlink()
+    for name, (content, mode) in volume.files.items():
+        replace(volume.path / name, content, mode)
+
+
+def prepare_source(mount: Mount) -> None:
+    """Create the part of a volume that a mount names.
+
+    :raises CreateContainerError: if it does not exist in a read-only volume.
+    """
+    if mount.source.exists():
+        return
+    if mount.volume.files is not None:
+        raise CreateContainerError(
+            f"subPath {mount.sub_path} does not exist in the volume that is mounted at {mount.target}"
+        )
+    mount.source.mkdir(parents=True)
+
+
+def make_directory(path: Path) -> None:
+    """Create a directory for its owner only, with its parents."""
+    path.mkdir(parents=True, exist_ok=True, mode=0o700)
+
+
+def replace(path: Path, content: bytes, mode: int = 0o600) -> None:
+    """Write a file in one step, for its owner only: readers find the old content or the new one."""
+    make_directory(path.parent)
+    new = path.with_name(f".{path.name}.new")
+    new.unlink(missing_ok=True)
+    with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode & 0o700 | 0o400), "wb") as file:
+        file.write(content)
+    new.rename(path)
+
+
+def remove_logs(directory: Path, *, keep: Collection[int]) -> None:
+    """Remove the logs of old runs of a container."""
+    for path in directory.iterdir():
+        if int(path.name.partition(".")[0]) not in keep:
+            path.unlink()
+
+
+def _prepare_host_path(path: Path, requested: str, type: str) -> None:
+    if type in ("", "DirectoryOrCreate") and not path.exists():
+        path.mkdir(parents=True)
+    elif type == "FileOrCreate":
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.touch()
+    if not path.exists():
+        raise CreateContainerError(f"hostPath {requested} does not exist: on this node it is {path}; create it")
+    if type and path.is_file() != type.startswith("File"):
+        expected, found = ("file", "directory") if type.startswith("File") else ("directory", "file")
+        raise CreateContainerError(f"hostPath {requested} must be a {expected} (type {type}), but {path} is a {found}")

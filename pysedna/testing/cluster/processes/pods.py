@@ -1,0 +1,102 @@
+"""What a node does next for a pod, and the status of the pod. Pure functions."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from informers.objects.views import Json
+from pysedna.testing.cluster.nodes.container_status import restarts
+from pysedna.testing.cluster.nodes.pod_status import (
+    INIT,
+    advance_in_order,
+    advance_stopping,
+    final_status,
+    initial_status,
+    is_finished,
+    is_removable,
+    sidecars_of,
+    summary,
+)
+from pysedna.testing.cluster.processes.options import ProcessOptions
+from pysedna.testing.cluster.processes.runs import Run, advance
+
+
+@dataclass(frozen=True, slots=True)
+class PodStep:
+    """The result of `sync_pod`: the status, and what to do.
+
+    `start`: the run to start of each container. `stop`: the containers to end. `remove`: delete the pod, which has
+    ended. `wake`: when to look again, in wall-clock seconds.
+    """
+
+    status: Json
+    start: Mapping[str, Run] = field(default_factory=dict)
+    stop: Collection[str] = ()
+    remove: bool = False
+    wake: float | None = None
+
+
+def sync_pod(
+    pod: Mapping[str, Any], runs: Mapping[str, Run], now: float, options: ProcessOptions, *, pod_ip: str, host_ip: str
+) -> PodStep:
+    """Decide about a bound pod, given as a plain dict. `runs`: the latest run of each container that has had one."""
+    metadata, spec = pod["metadata"], pod["spec"]
+    alive = {name for name, run in runs.items() if run.alive}
+    stop = alive - sidecars_of(spec) or alive  # sidecars end after all other containers
+    if is_finished(pod.get("status") or {}):
+        return PodStep(dict(pod["status"]), stop=stop, remove=is_removable(metadata))
+    deleting = metadata.get("deletionTimestamp") is not None
+    outdated = set() if deleting else _outdated(pod, runs)
+    start, wakes = dict[str, Run](), list[float]()
+
+    def advance_container(status: Json, container: Mapping[str, Any], restart: str, initial: bool) -> Json:
+        run, times = runs.get(status["name"]), (options.backoff_base, options.backoff_max)
+        if run is not None and status["name"] in outdated:  # as in a kubelet: at once, whatever the policy
+            run, restart = replace(run, crashes=0), "Always"
+        step = advance(status, run, restart, now, uid=metadata["uid"], backoff=times)
+        if step.start is not None:
+            start[status["name"]] = step.start
+        if step.wake is not None:
+            wakes.append(step.wake)
+        return step.status
+
+    # If the node simulated its pods before, the status has other addresses.
+    known = {name: value for name, value in (pod.get("status") or {}).items() if name not in ("hostIP", "podIP")}
+    before = initial_status({**pod, "status": known}, now, pod_ip=pod_ip, host_ip=host_ip)
+    if outdated or not (deleting or _is_done(spec, runs)):
+        status = summary(advance_in_order(before, spec, advance_container), spec, now)
+        return PodStep(status, start, stop=outdated & alive, wake=min(wakes, default=None))
+    status = advance_stopping(before, spec, advance_container)
+    if alive:
+        return PodStep(_keep_phase(before["phase"], status, spec, now), stop=stop)
+    if deleting:
+        return PodStep(final_status(status, spec, now), remove=is_removable(metadata))
+    return PodStep(summary(status, spec, now))
+
+
+def _outdated(pod: Mapping[str, Any], runs: Mapping[str, Run]) -> set[str]:
+    """The names of the containers whose image was edited before they had ended for good."""
+    spec, status = pod["spec"], pod.get("status") or {}
+    images = {each["name"]: each.get("image") for each in (*(spec.get("initContainers") or ()), *spec["containers"])}
+    reported = (*(status.get(INIT) or ()), *(status.get("containerStatuses") or ()))
+    ended = {each["name"] for each in reported if "terminated" in each["state"]}
+    return {name for name, run in runs.items() if run.image not in (None, images[name])} - ended
+
+
+def _is_done(spec: Mapping[str, Any], runs: Mapping[str, Run]) -> bool:
+    """Whether no container has to run any more, apart from sidecars."""
+    policy, sidecars = spec.get("restartPolicy", "Always"), sidecars_of(spec)
+    for container in spec.get("initContainers") or ():
+        run = runs.get(container["name"])
+        if policy == "Never" and run is not None and run.failed and container["name"] not in sidecars:
+            return True
+    found = [runs.get(container["name"]) for container in spec["containers"]]
+    return all(run is not None and run.exited and not restarts(policy, run.exit_code) for run in found)
+
+
+def _keep_phase(phase: str, status: Json, spec: Mapping[str, Any], now: float) -> Json:
+    """The status of a pod that keeps its phase until its last process has ended."""
+    found = summary(status, spec, now)
+    return {**found, "phase": phase} if is_finished(found) else found

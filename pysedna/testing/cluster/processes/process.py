@@ -1,0 +1,89 @@
+"""The node's end of a shim, which runs one container."""
+
+from __future__ import annotations
+
+import json
+import math
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import IO, Any, cast
+
+from pysedna.testing.cluster.processes.files import replace
+
+SHIM = [sys.executable, "-I", "-S", str(Path(__file__).with_name("shim"))]
+_KILLED = 137  # 128 + SIGKILL
+
+
+class Process:
+    """One run of a container.
+
+    `launch` describes it (see `launching`), and is written to `file` for `kubectl exec` and probes. `report` is called
+    with changes to its `Run` when it has started and when it has ended, on a thread of this object.
+    Raises OSError if no process can be started, or the disk is full.
+    """
+
+    def __init__(self, launch: Mapping[str, Any], file: Path, report: Callable[[Mapping[str, Any]], None]) -> None:
+        self._report = report
+        self._lock = threading.Lock()
+        self._shim = subprocess.Popen(
+            SHIM, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True
+        )
+        self._grace = math.inf
+        self._thread = threading.Thread(target=self._listen, name=f"container-{self._shim.pid}", daemon=True)
+        try:
+            replace(file, json.dumps({**launch, "shim": self._shim.pid}).encode())
+        except OSError:
+            with self._shim:
+                self._shim.kill()
+            raise
+        self._thread.start()
+        self._send(json.dumps(launch))
+
+    def stop(self, grace: float) -> None:
+        """Send SIGTERM, and SIGKILL after `grace` seconds. Does not wait. Further calls can only shorten the time."""
+        with self._lock:
+            if grace >= self._grace:
+                return
+            self._grace = grace
+        self._send(f"stop {grace}")
+
+    def kill(self) -> None:
+        """Send SIGKILL, and wait until all processes have ended."""
+        with suppress(BrokenPipeError), self._lock:
+            self._input.close()
+        self._thread.join()
+
+    def wait(self, timeout: float) -> bool:
+        """Wait until all processes have ended. False if that takes longer than `timeout` seconds."""
+        self._thread.join(timeout)
+        return not self._thread.is_alive()
+
+    @property
+    def _input(self) -> IO[str]:
+        return cast(IO[str], self._shim.stdin)
+
+    def _send(self, line: str) -> None:
+        with suppress(BrokenPipeError, ValueError), self._lock:  # the shim has ended
+            self._input.write(f"{line}\n")
+            self._input.flush()
+
+    def _listen(self) -> None:
+        end: dict[str, Any] = {"exit_code": _KILLED}  # if the shim is killed
+        with self._shim:
+            for line in cast(IO[str], self._shim.stdout):
+                message = json.loads(line)
+                if "started" in message:
+                    self._report({"started": message["started"]})
+                elif "error" in message:
+                    end |= {"reason": "StartError", "message": message["error"]}
+                else:
+                    code = message["exit_code"]
+                    end["exit_code"] = code if code >= 0 else 128 - code
+                    if message["out_of_memory"]:
+                        end["reason"] = "OOMKilled"
+        self._report({**end, "ended": time.time()})

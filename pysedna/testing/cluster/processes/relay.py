@@ -1,0 +1,166 @@
+"""Services on one machine: each has its own loopback address, from which connections are relayed to its pods."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+import os
+import threading
+from collections.abc import Iterable, Mapping
+from contextlib import closing, suppress
+from pathlib import Path
+from typing import Any
+
+from informers import Lister, Object, ObjectKey
+from informers.kinds import POD, SERVICE
+from pysedna.controller import Context, EventRecorder, Manager, Watch
+from pysedna.testing.cluster.processes.services import Address, host_names, hosts_file, targets, variables
+
+_MAX_CONNECTIONS = 256  # per port of a Service. As with kube-proxy, timeouts are up to the pod.
+
+
+class Services:
+    """The information about Services that a pod gets when it starts."""
+
+    def __init__(self, services: Lister) -> None:
+        self._services = services
+        self._lock = threading.Lock()
+        self._hosts_files: dict[Path, Mapping[str, Any]] = {}
+
+    def names(self, namespace: str) -> dict[str, str]:
+        """The address of each name of a Service."""
+        return host_names(self._services.list(), namespace)
+
+    def variables(self, namespace: str) -> dict[str, str]:
+        """The environment variables for the Services of a namespace."""
+        return variables(self._services.list(namespace=namespace))
+
+    def write_hosts_file(self, pod: Mapping[str, Any], path: Path) -> None:
+        """Write the /etc/hosts of a pod, and keep it up to date until it is deleted."""
+        with self._lock:
+            self._hosts_files[path] = pod
+            path.touch(mode=0o600)
+            self._update(path)
+
+    def update_hosts_files(self) -> None:
+        """Write the present Services into all files."""
+        with self._lock:
+            self._hosts_files = {path: pod for path, pod in self._hosts_files.items() if path.exists()}
+            for path in self._hosts_files:
+                self._update(path)
+
+    def _update(self, path: Path) -> None:
+        content = hosts_file(self._hosts_files[path], self._services.list()).encode()
+        with suppress(FileNotFoundError), open(path, "r+b", buffering=0) as file:
+            if file.read() != content:  # in place, because the file is mounted into running containers
+                os.pwrite(file.fileno(), content, 0)
+                os.ftruncate(file.fileno(), len(content))
+
+
+class Relay:
+    """Listens on the addresses of Services. Without a ready pod, a Service refuses connections."""
+
+    def __init__(self, services: Lister, pods: Lister, service_info: Services, recorder: EventRecorder) -> None:
+        self._services = services
+        self._pods = pods
+        self._service_info = service_info
+        self._recorder = recorder
+        self._targets: dict[ObjectKey, dict[Address, list[Address]]] = {}
+        self._servers: dict[Address, asyncio.Task[None]] = {}
+        self._connections: set[asyncio.Task[Any]] = set()
+        self._turns = itertools.count()
+
+    def services_of(self, pod: Object) -> Iterable[ObjectKey]:
+        """The keys of the Services that may select a pod."""
+        return [service.key for service in self._services.list(namespace=pod.key.namespace)]
+
+    async def reconcile(self, key: ObjectKey, context: Context) -> None:
+        """Listen where the Service has ready pods, and nowhere else."""
+        before = self._targets.pop(key, {})
+        service = self._services.get(key)
+        if service is None:
+            wanted = {}
+        else:
+            wanted = self._targets[key] = targets(service, self._pods.list(namespace=key.namespace))
+        self._service_info.update_hosts_files()
+        for address in before.keys() - wanted.keys():
+            if server := self._servers.pop(address, None):
+                server.cancel()
+        if service is None:
+            return
+        for address in wanted.keys() - self._servers.keys():
+            try:
+                self._servers[address] = await self._listen(key, address)
+            except OSError as error:
+                message = f"cannot listen on {address[0]}:{address[1]}: {error.strerror or error}"
+                self._recorder.event(service, "Warning", "PortUnavailable", message)
+
+    async def _listen(self, key: ObjectKey, address: Address) -> asyncio.Task[None]:
+        slots = asyncio.Semaphore(_MAX_CONNECTIONS)
+
+        async def on_connect(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            if slots.locked():
+                writer.transport.abort()
+                return
+            # The event loop holds tasks only weakly. After the client has stopped sending, nothing else refers to this
+            # task, and the garbage collector would end the connection before the pod has answered.
+            if task := asyncio.current_task():
+                self._connections.add(task)
+                task.add_done_callback(self._connections.discard)
+            behind = self._targets.get(key, {}).get(address) or []
+            first = next(self._turns) % max(len(behind), 1)
+            with closing(writer):
+                async with slots:
+                    await _relay(reader, writer, behind[first:] + behind[:first])
+
+        async def serve(server: asyncio.Server) -> None:
+            try:
+                await asyncio.Event().wait()
+            finally:
+                await _stop_listening(server)
+
+        return asyncio.create_task(serve(await asyncio.start_server(on_connect, *address)))
+
+
+def setup_relay(manager: Manager) -> Services:
+    """Add the relay to a manager."""
+    services = manager.informers.informer(SERVICE).lister
+    pods = manager.informers.informer(POD).lister
+    service_info = Services(services)
+    relay = Relay(services, pods, service_info, manager.recorder("service-relay"))
+    manager.controller("service-relay", SERVICE, relay, watches=[Watch(POD, relay.services_of)])
+    return service_info
+
+
+async def _relay(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, choices: Iterable[Address]) -> None:
+    for address in choices:
+        try:
+            answers, requests = await asyncio.open_connection(*address)
+        except OSError:
+            continue
+        with closing(requests):
+            await asyncio.gather(_copy(reader, requests), _copy(answers, writer))
+        return
+    writer.transport.abort()  # to the client, the connection was reset
+
+
+async def _copy(source: asyncio.StreamReader, target: asyncio.StreamWriter) -> None:
+    try:
+        while data := await source.read(1 << 16):
+            target.write(data)
+            await target.drain()
+        target.write_eof()
+    except OSError:
+        target.transport.abort()
+
+
+async def _stop_listening(listener: asyncio.Server) -> None:
+    """Close the sockets that `listener` listens on. Accepted connections stay open.
+
+    `Server.close` alone loses a connection that was accepted just before: asyncio creates its transport in the next
+    iteration of the event loop, which fails if the server is closed by then, and nothing closes the socket.
+    """
+    for socket in listener.sockets:
+        asyncio.get_running_loop().remove_reader(socket.fileno())
+    await asyncio.sleep(0)
+    listener.close()

@@ -1,0 +1,139 @@
+"""The runs of a container: its status, and when it is restarted. Pure functions.
+
+A `Run` is what the node knows about the latest run of a container. The node replaces it when the process starts or
+exits; `advance` derives the status from it, and says when to start the next one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from informers.objects.timestamps import unix_time
+from informers.objects.views import Json
+from pysedna.controller import rfc3339
+from pysedna.testing.cluster.nodes.container_status import restart_delay, restarts, terminated_state
+
+REFUSED = "CreateContainerConfigError"
+LOST = 137  # 128 + SIGKILL: a container whose exit was not seen
+_RETRY_SECONDS = 2.0
+
+
+@dataclass(frozen=True, slots=True)
+class Run:
+    """One run of a container. Times are seconds since 1970, None if it has not happened yet.
+
+    `restarts` counts the runs before it, `crashes` those that followed each other quickly. `reason` and `message`: why
+    it ended, if that was not an ordinary exit. `has_started`, `ready`: the results of the startup and readiness probes.
+    """
+
+    restarts: int = 0
+    crashes: int = 0
+    last_state: Json = field(default_factory=dict)
+    started: float | None = None
+    ended: float | None = None
+    exit_code: int = 0
+    reason: str = ""
+    message: str = ""
+    has_started: bool = True
+    ready: bool = True
+    image: str | None = None  # known once this node has started it
+
+    @property
+    def alive(self) -> bool:
+        return self.ended is None
+
+    @property
+    def exited(self) -> bool:
+        """Whether it has ended, and was not refused."""
+        return self.ended is not None and self.reason != REFUSED
+
+    @property
+    def failed(self) -> bool:
+        return self.exited and self.exit_code != 0
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """The status of a container, the run to start now, and when to look again."""
+
+    status: Json
+    start: Run | None = None
+    wake: float | None = None
+
+
+def advance(status: Json, run: Run | None, restart: str, now: float, *, uid: str, backoff: tuple[float, float]) -> Step:
+    """Derive the status of a container from its latest run.
+
+    `restart`: its restart policy. `backoff`: the shortest and the longest delay of a restart, apart from the first.
+    """
+    if run is None:
+        return Step(status, start=Run())
+    state = _state(run, status, uid)
+    if run.reason == REFUSED:
+        due = (run.ended or now) + _RETRY_SECONDS
+        again = Run(run.restarts, run.crashes, run.last_state)
+        return Step(state, start=again) if due <= now else Step(state, wake=due)
+    if run.ended is None or not restarts(restart, run.exit_code):
+        return Step(state)
+    # As in a kubelet, a long run resets the number of crashes.
+    long = run.started is not None and run.ended - run.started >= 2 * backoff[1]
+    crashes = 1 if long else run.crashes + 1
+    delay = restart_delay(crashes, base=backoff[0], longest=backoff[1])
+    following = Run(run.restarts + 1, crashes, state["state"])
+    if run.ended + delay <= now:
+        return Step(_state(following, status, uid), start=following)
+    message = f"back-off {delay:g}s restarting failed container={status['name']}"
+    waiting = {"waiting": {"reason": "CrashLoopBackOff", "message": message}}
+    return Step({**state, "state": waiting, "lastState": state["state"]}, wake=run.ended + delay)
+
+
+def run_from_status(status: Mapping[str, Any], now: float) -> Run | None:
+    """The latest run of a container according to its status, for a node that was restarted. None: it never ran."""
+    restarts, last, state = status["restartCount"], status.get("lastState") or {}, status["state"]
+    if "running" in state:
+        started = unix_time(state["running"].get("startedAt"), now)
+        message = "The node was restarted, and the container with it"
+        return Run(restarts, 0, last, started, now, LOST, "ContainerStatusUnknown", message)
+    ended = state.get("terminated")
+    if ended is None and "terminated" in last:  # it was waiting for its restart
+        ended, last = last["terminated"], {}
+    if ended is None:
+        return None
+    started, finished = unix_time(ended.get("startedAt"), now), unix_time(ended.get("finishedAt"), now)
+    return Run(restarts, 0, last, started, finished, ended.get("exitCode", 0), ended.get("reason", ""))
+
+
+def with_probes(run: Run, container: Mapping[str, Any]) -> Run:
+    """A run that is about to start: what is probed has to succeed first."""
+    return replace(run, has_started="startupProbe" not in container, ready="readinessProbe" not in container)
+
+
+def _state(run: Run, status: Json, uid: str) -> Json:
+    """The status that describes a run."""
+    running = run.started is not None and run.ended is None
+    result = {
+        **status,
+        "restartCount": run.restarts,
+        "lastState": run.last_state,
+        "started": running and run.has_started,
+        "ready": running and run.has_started and run.ready,
+    }
+    if run.image is not None:
+        result["image"] = run.image
+    if run.started is not None:
+        result["containerID"] = f"process://{uid}/{status['name']}/{run.restarts}"
+        result["imageID"] = result.get("image", "")
+    if run.reason == REFUSED:
+        result["state"] = {"waiting": {"reason": REFUSED, "message": run.message}}
+    elif run.ended is not None:
+        ended = terminated_state(result, run.exit_code, rfc3339(run.started or run.ended), run.ended)
+        result["state"] = {"terminated": ended | {"reason": run.reason or ended["reason"]}}
+        if run.message:
+            result["state"]["terminated"]["message"] = run.message
+    elif run.started is not None:
+        result["state"] = {"running": {"startedAt": rfc3339(run.started)}}
+    else:
+        result["state"] = {"waiting": {"reason": "ContainerCreating"}}
+    return result

@@ -1,0 +1,130 @@
+"""Gives a container its own address, without a network namespace.
+
+The kernel stops each `bind` and `connect`, and asks (seccomp user notification). The answer is to go on, after the
+address has been replaced with the pod's own where necessary:
+
+- in a `bind`, if it means all interfaces or one of the local network. So two pods can listen on the same port, and no
+  port of a pod is open to other machines. Port 0 stays as it is: such sockets often connect to other machines.
+- in a `connect` to localhost, if the pod listens on this port.
+"""
+
+from __future__ import annotations
+
+import _socket
+import ctypes
+import fcntl
+import os
+import struct
+from contextlib import suppress
+
+TYPE_CHECKING = False
+if TYPE_CHECKING or __package__:
+    from pysedna.testing.cluster.processes.shim.pidfd import pidfd_open
+else:  # in the shim, this directory is on the path
+    from pidfd import pidfd_open
+
+# By machine: the numbers of bind, connect and seccomp, and the kernel's name for the architecture.
+_SYSTEM_CALLS = {"x86_64": (49, 42, 317, 0xC000003E), "aarch64": (200, 203, 277, 0xC00000B7)}
+_PIDFD_GETFD = 438
+_LOCALHOST, _LOCALHOST_6 = b"\x7f\0\0\1", b"\0" * 15 + b"\1"
+_PR_SET_NO_NEW_PRIVS = 38
+_FILTER_WITH_LISTENER = (1, 8)
+_RECEIVE, _SEND, _CONTINUE = 0xC0502100, 0xC0182101, 1
+_ASK, _ALLOW = 0x7FC00000, 0x7FFF0000
+
+
+def intercept_calls() -> int | None:
+    """Let the kernel ask about the calls of this process and its children. Returns where; None if it cannot."""
+    if os.uname().machine not in _SYSTEM_CALLS:
+        return None
+    bind, connect, seccomp, architecture = _SYSTEM_CALLS[os.uname().machine]
+    steps = [
+        (0x20, 0, 0, 4),  # load the architecture
+        (0x15, 0, 3, architecture),  # if it is another one, allow the call
+        (0x20, 0, 0, 0),  # load the number of the call
+        (0x15, 2, 0, bind),
+        (0x15, 1, 0, connect),
+        (6, 0, 0, _ALLOW),
+        (6, 0, 0, _ASK),
+    ]
+    program = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+    whole = ctypes.create_string_buffer(struct.pack("HxxxxxxQ", len(steps), ctypes.addressof(program)))
+    libc = ctypes.CDLL(None)
+    libc.prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
+    listener = libc.syscall(seccomp, *_FILTER_WITH_LISTENER, whole)
+    return listener if listener >= 0 else None
+
+
+class Addresses:
+    """Answers the questions of the kernel at `listener`.
+
+    `own`: the IPv4 address of the pod. `ports`: a directory that has a file for each port on which the pod listens.
+    """
+
+    def __init__(self, listener: int | None, own: str, ports: str) -> None:
+        self.listener = listener if listener is not None else -1
+        self._own = bytes(int(part) for part in own.split("."))
+        self._ports = ports
+
+    def answer(self) -> bool:
+        """Answer one question. False if no process is left that could ask."""
+        question = bytearray(80)
+        try:
+            fcntl.ioctl(self.listener, _RECEIVE, question)
+        except FileNotFoundError:
+            return True  # the process was killed while it waited
+        except OSError:
+            return False
+        number, thread, _, call = struct.unpack_from("QIIi", question)
+        descriptor, pointer = struct.unpack_from("QQ", question, 32)  # the first two arguments
+        # An error means that the call is invalid, or that the process has ended.
+        with suppress(OSError, struct.error), open(f"/proc/{thread}/mem", "r+b", buffering=0) as memory:
+            memory.seek(pointer)
+            offset, change = self._change(call, memory.read(24), thread, descriptor)
+            memory.seek(pointer + offset)
+            memory.write(change)
+        with suppress(OSError):
+            fcntl.ioctl(self.listener, _SEND, struct.pack("QqiI", number, 0, 0, _CONTINUE))
+        return True
+
+    def _change(self, call: int, address: bytes, thread: int, descriptor: int) -> tuple[int, bytes]:
+        """What to write into the `sockaddr` of a call, and at which offset."""
+        (family,), port = struct.unpack_from("H", address), int.from_bytes(address[2:4], "big")
+        file = os.path.join(self._ports, str(port))
+        if call != _SYSTEM_CALLS[os.uname().machine][0]:
+            own = family == _socket.AF_INET and address[4:8] == _LOCALHOST and os.path.exists(file)
+            return (4, self._own) if own else (0, b"")
+        offset, change = replacement(address, self._own)
+        if change and family == _socket.AF_INET6 and _is_ipv6_only(thread, descriptor):
+            # Such a socket accompanies one for IPv4, and cannot have its address. Any free port does no harm.
+            return 2, b"\0" * 6 + _LOCALHOST_6
+        if change:
+            os.close(os.open(file, os.O_CREAT, 0o600))
+        return offset, change
+
+
+def _is_ipv6_only(thread: int, descriptor: int) -> bool:
+    """Whether a socket of another process cannot have an IPv4 address."""
+    with open(f"/proc/{thread}/status") as file:
+        process = next(int(line.split()[1]) for line in file if line.startswith("Tgid:"))
+    handle = pidfd_open(process)
+    copy = ctypes.CDLL(None).syscall(_PIDFD_GETFD, handle, descriptor, 0)
+    os.close(handle)
+    if copy < 0:
+        return False
+    socket = _socket.socket(fileno=copy)
+    try:
+        return bool(socket.getsockopt(_socket.IPPROTO_IPV6, _socket.IPV6_V6ONLY))
+    finally:
+        socket.close()
+
+
+def replacement(address: bytes, own: bytes) -> tuple[int, bytes]:
+    """What to write into the `sockaddr` of a `bind`, and at which offset."""
+    (family,) = struct.unpack_from("H", address)
+    if address[2:4] != b"\0\0":
+        if family == _socket.AF_INET and address[4] != 127:
+            return 4, own
+        if family == _socket.AF_INET6 and address[8:24] != _LOCALHOST_6 and address[18:21] != b"\xff\xff\x7f":
+            return 8, b"\0" * 10 + b"\xff\xff" + own
+    return 0, b""

@@ -1,0 +1,1 @@
+"""Fakes for unit tests: a client with an API server in memory, and an event recorder."""
