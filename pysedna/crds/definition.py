@@ -10,10 +10,10 @@ from typing import Any
 import msgspec
 
 from informers.arguments import checked
+from informers.objects.built_in_kinds import plural_of
 from informers.objects.views import Json
 from informers.redaction import brief_repr
 from pysedna.crds.structural import PRESERVE, json_schema, to_structural, unobserved_status
-from pysedna.kinds import plural_of
 
 _ROOT = {"apiVersion": "string", "kind": "string", "metadata": "object"}
 _ALWAYS_IN_METADATA = {"name", "uid", "resourceVersion", "generation", "creationTimestamp"}

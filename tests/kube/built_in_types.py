@@ -50,7 +50,7 @@ def generate() -> dict[Path, str]:
     lines = [f"{version:32}{kind:34}{' '.join(words)}".rstrip() + "\n" for version, kind, words in rows]
     roots = sorted([f"{version}/{kind}" for version, kind, _ in rows] + REQUESTS)
     return {
-        PACKAGE / "kinds.txt": "".join(lines),
+        PACKAGE.parent / "informers/objects/built_in_kinds.txt": "".join(lines),
         PACKAGE / "testing/apiserver/builtin/types.json": _types(source, roots),
     }
 

@@ -14,10 +14,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from informers import Client, ForbiddenError, InformersError, LabelSelector, Object
-from informers.objects.timestamps import unix_time
-from pysedna.controller.children.readiness import Readiness
-from pysedna.controller.loop.attempt import Attempt
-from pysedna.pod_problems import (
+from informers.objects.pod_problems import (
     CRASH_LOOP,
     container_statuses,
     describe_container,
@@ -25,6 +22,9 @@ from pysedna.pod_problems import (
     find_problem,
     last_exit,
 )
+from informers.objects.timestamps import unix_time
+from pysedna.controller.children.readiness import Readiness
+from pysedna.controller.loop.attempt import Attempt
 
 WORKLOADS = {("apps/v1", "Deployment"), ("apps/v1", "StatefulSet"), ("apps/v1", "DaemonSet"), ("batch/v1", "Job")}
 POD, EVENT = ("v1", "Pod"), ("v1", "Event")

@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from informers import GroupVersionKind, Object, ObjectKey
+from informers.objects.built_in_kinds import TRAITS
 from informers.objects.models import kind_of
 from pysedna.controller.children import marks
 from pysedna.controller.children.marks import Owner
@@ -20,7 +21,6 @@ from pysedna.controller.children.retention import Stored
 from pysedna.controller.loop.caches import Cache
 from pysedna.controller.loop.predicates import all_of, any_of
 from pysedna.controller.loop.watches import Owns, Watch
-from pysedna.kinds import TRAITS
 
 
 class OwnedKind(NamedTuple):

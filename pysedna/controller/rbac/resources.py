@@ -7,8 +7,8 @@ from typing import Any, NamedTuple
 
 from informers import GroupVersionKind, ResourceInfo
 from informers.arguments import expect
+from informers.objects.built_in_kinds import TRAITS, plural_of
 from informers.objects.models import Kind, ObjectLike, as_mapping, kind_of
-from pysedna.kinds import TRAITS, plural_of
 
 Definition = ObjectLike | ResourceInfo
 

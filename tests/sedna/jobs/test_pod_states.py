@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from informers import Object
-from pysedna.pod_problems import failure_message
+from informers.objects.pod_problems import failure_message
 from pysedna.sedna.jobs.children.pod_state import PodState, pod_problem, pod_state
 from pysedna.sedna.jobs.children.problems import Problem
 

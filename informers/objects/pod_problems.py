@@ -1,11 +1,11 @@
-"""What the status of a pod says about why it does not run. Pure. Shared by the condition Ready and Sedna."""
+"""What the status of a pod says about why it does not run. Pure."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import Any
 
-from informers import Object
+from informers.objects.object import Object
 
 CRASH_LOOP = "CrashLoopBackOff"
 

@@ -1,6 +1,6 @@
 """What is known about kinds without asking a server: the stable built-in kinds, and how resources are named.
 
-The table `kinds.txt` is derived from the discovery documents and storage strategies of Kubernetes;
+The table `built_in_kinds.txt` is derived from the discovery documents and storage strategies of Kubernetes;
 tests/kube/built_in_types.py generates it. A line has the apiVersion, the kind, and words for its properties.
 """
 
