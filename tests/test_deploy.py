@@ -22,8 +22,8 @@ from prometheus_client.parser import text_string_to_metric_families
 from informers import Client, yaml
 from informers.metrics import PrometheusRequestMetrics
 from pysedna.cli import cli
-from pysedna.cli.edge_options import EdgeOptions
-from pysedna.cli.plugins import load_controllers
+from pysedna.cli.sedna.edge_options import EdgeOptions
+from pysedna.cli.sedna.plugins import load_controllers
 from pysedna.controller import LeaderElection, Manager
 from pysedna.controller.loop.metrics import ProcessRegistry
 from pysedna.controller.rbac.permission import policy_rules

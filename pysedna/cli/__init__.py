@@ -9,26 +9,12 @@ import sys
 
 import click
 
-from pysedna.cli import (
-    crds,
-    demo,
-    diff,
-    install_kube,
-    localcluster,
-    manager,
-    manifests,
-    models,
-    new,
-    origins,
-    qrm,
-    run,
-    simulate,
-    status,
-    tunnel,
-    validate,
-    webhook,
-)
+from pysedna.cli import crds, origins
+from pysedna.cli.cluster import install_kube, localcluster, simulate
 from pysedna.cli.common import Failure
+from pysedna.cli.operator import diff, manifests, models, new, run
+from pysedna.cli.qrm import agent, webhook
+from pysedna.cli.sedna import demo, manager, status, tunnel, validate
 
 SIGNALLED = 130
 SECTIONS = {  # each in the order of use
@@ -42,7 +28,7 @@ SECTIONS = {  # each in the order of use
     ),
     "Test an operator": (localcluster.command, install_kube.command, simulate.command),
     "Run Sedna jobs": (demo.command, validate.command, manager.command, status.command, tunnel.command),
-    "Set OOM priorities on nodes": (qrm.command, webhook.command),
+    "Set OOM priorities on nodes": (agent.command, webhook.command),
 }
 
 

@@ -3,8 +3,8 @@
 import click
 
 from pysedna.cli.common import print_yaml
-from pysedna.cli.controller_module import ControllerModule, Source, file_or_module
-from pysedna.cli.plugins import inspect_controllers
+from pysedna.cli.operator.controller_module import ControllerModule, Source, file_or_module
+from pysedna.cli.sedna.plugins import inspect_controllers
 
 
 @click.command("crds", short_help="Print the CRDs of an operator, or those of Sedna.")
@@ -18,7 +18,7 @@ def command(controller: Source | None) -> None:
     Install them with: pysedna crds | kubectl apply -f -
     """
     if controller is not None:
-        from pysedna.cli.manifests.declarations import crds_of
+        from pysedna.cli.operator.manifests.declarations import crds_of
         from pysedna.controller.webhooks.conversion import needs_conversion
 
         definitions = crds_of(ControllerModule(controller), controller.default_name)

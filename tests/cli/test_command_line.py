@@ -19,7 +19,8 @@ import pytest
 from click.testing import CliRunner
 
 from informers import Client, yaml
-from pysedna.cli import SECTIONS, cli, plugins
+from pysedna.cli import SECTIONS, cli
+from pysedna.cli.sedna import plugins
 from pysedna.sedna.api import crds
 from pysedna.sedna.jobs import JobOptions
 from pysedna.testing.cluster import LocalCluster
@@ -236,7 +237,7 @@ def test_a_manager_without_a_server_logs_the_error_and_keeps_retrying(tmp_path: 
 
 
 def test_a_manager_says_first_how_to_install_missing_kinds(tmp_path: Path) -> None:
-    patient = "from pysedna.cli import main, manager; manager._HINT_SECONDS *= 60; main()"
+    patient = "from pysedna.cli import main, sedna; sedna.manager._HINT_SECONDS *= 60; main()"
     with (
         LocalCluster(controllers=False) as cluster,
         started("manager", "--kubeconfig", cluster.kubeconfig, "--http", "", program=("-c", patient)) as process,

@@ -10,9 +10,9 @@ import click
 import pytest
 from click.testing import CliRunner
 
-from pysedna.cli import manager
 from pysedna.cli.config_file import read
-from pysedna.cli.edge_options import EdgeOptions
+from pysedna.cli.sedna import manager
+from pysedna.cli.sedna.edge_options import EdgeOptions
 
 SEDNA = """\
 kubeConfig: ""

@@ -9,7 +9,7 @@ from click.testing import CliRunner
 
 from informers import yaml
 from pysedna.cli import cli
-from pysedna.cli.controller_module import Source
+from pysedna.cli.operator.controller_module import Source
 
 MAIN = """
 from .kinds import CRD

@@ -9,7 +9,7 @@ from click.testing import CliRunner
 
 from pysedna.cli import cli
 from pysedna.cli.common import Failure
-from pysedna.cli.edge_options import EdgeOptions
+from pysedna.cli.sedna.edge_options import EdgeOptions
 from pysedna.controller import Manager
 from pysedna.sedna.api import crds
 from pysedna.sedna.edge import HostPaths

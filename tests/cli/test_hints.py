@@ -9,8 +9,8 @@ import pydantic
 import pytest
 
 from informers.objects.views import Json
-from pysedna.cli.hints import add_hints
-from pysedna.cli.mismatches import mismatches
+from pysedna.cli.operator.hints import add_hints
+from pysedna.cli.operator.mismatches import mismatches
 from pysedna.controller import CustomResource, Manager, Status, crd
 from pysedna.testing import FakeClient
 
@@ -88,9 +88,9 @@ def test_a_running_manager_logs_the_hint(
     in_file: list[Json], in_cluster: list[Json], expected: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     stop = threading.Event()
-    monkeypatch.setattr("pysedna.cli.hints._POLL_SECONDS", 0.01)
+    monkeypatch.setattr("pysedna.cli.operator.hints._POLL_SECONDS", 0.01)
     monkeypatch.setattr(
-        "pysedna.cli.hints._log.warning", lambda text, *values: expected in text % values and stop.set()
+        "pysedna.cli.operator.hints._log.warning", lambda text, *values: expected in text % values and stop.set()
     )
     manager = Manager(FakeClient(*in_cluster), name="pools", http=None)
     manager.reconciler(Pool, lambda pool, context: None)

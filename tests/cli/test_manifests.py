@@ -12,10 +12,10 @@ from click.testing import CliRunner
 
 from informers import yaml
 from pysedna.cli import cli
-from pysedna.cli.controller_module import Source
-from pysedna.cli.manifests.objects import instances
-from pysedna.cli.manifests.options import Options
-from pysedna.cli.run import lease_name
+from pysedna.cli.operator.controller_module import Source
+from pysedna.cli.operator.manifests.objects import instances
+from pysedna.cli.operator.manifests.options import Options
+from pysedna.cli.operator.run import lease_name
 
 PLAIN = """
 from pysedna.controller import CustomResource, Status, crd

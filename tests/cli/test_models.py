@@ -19,7 +19,7 @@ from informers import InvalidError, kind_of, to_json, yaml
 from informers.objects.models import from_object
 from informers.objects.views import Json
 from pysedna.cli import cli
-from pysedna.cli.models.embedded import built_in_class
+from pysedna.cli.operator.models.embedded import built_in_class
 from pysedna.controller import Context, CustomResource, crd
 from pysedna.testing import FakeClient, reconcile_once
 from tests.support.releases import published_crds, published_examples
@@ -126,7 +126,7 @@ def test_a_generated_kind_can_be_reconciled_and_be_a_child(generate: Generate) -
 
 
 def test_a_crd_in_the_cluster_without_a_schema_gives_dicts(generate: Generate, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pysedna.cli.models.connect", lambda kubeconfig, context: FakeClient(CRD))
+    monkeypatch.setattr("pysedna.cli.operator.models.connect", lambda kubeconfig, context: FakeClient(CRD))
     models = generate([], "pools.example.com", "--api-version", "example.com/v1beta1")
     assert kind_of(models.Pool) == ("example.com/v1beta1", "Pool")
     pool = from_object(POOL, models.Pool)

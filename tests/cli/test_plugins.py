@@ -18,9 +18,10 @@ from informers.errors import ForbiddenError
 from informers.kinds import CRD
 from informers.objects.timestamps import unix_time
 from pysedna import Manager, crd
-from pysedna.cli import cli, status
+from pysedna.cli import cli
 from pysedna.cli.manager_options import ManagerOptions
-from pysedna.cli.plugins import GROUP, load_controllers
+from pysedna.cli.sedna import status
+from pysedna.cli.sedna.plugins import GROUP, load_controllers
 from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.api.common import MODEL
 from pysedna.testing import FakeClient
@@ -212,7 +213,7 @@ def test_the_manager_says_how_to_install_the_missing_kind_of_a_plug_in(
     install: Install, client: FakeClient, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     install(SOURCE)
-    monkeypatch.setattr("pysedna.cli.manager.set_up_logging", lambda *_, **__: None)
+    monkeypatch.setattr("pysedna.cli.sedna.manager.set_up_logging", lambda *_, **__: None)
     monkeypatch.setattr(ManagerOptions, "run", lambda _, add_to: add_to(Manager(client, name="test", http=None)))
     run("manager")
     assert "the kind BatchInferenceJob is not installed; run: pysedna crds | kubectl apply -f -" in caplog.messages

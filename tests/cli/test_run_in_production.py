@@ -20,7 +20,7 @@ from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTrace
 from opentelemetry.proto.trace.v1.trace_pb2 import Status
 from prometheus_client.parser import text_string_to_metric_families
 
-from pysedna.cli.run import lease_name
+from pysedna.cli.operator.run import lease_name
 from pysedna.testing.cluster import LocalCluster
 from tests.support.http import http_get
 from tests.support.waiting import TIMEOUT

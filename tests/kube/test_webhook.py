@@ -17,7 +17,7 @@ import pytest
 from informers import yaml
 from pysedna.admission import Certificate
 from pysedna.admission.server import AdmissionServer
-from pysedna.cli.webhook import handlers
+from pysedna.cli.qrm.webhook import handlers
 from pysedna.testing import ControlPlane, install_webhooks, self_signed
 from qrm.ceilings import Ceilings
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY

@@ -207,7 +207,7 @@ def test_an_option_before_the_subcommand_is_an_error_because_it_would_have_no_ef
 
 def test_a_node_is_named_like_its_host_in_lower_case(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("socket.gethostname", lambda: "Worker-1.Example.com")
-    monkeypatch.setattr("pysedna.cli.qrm.connect", lambda *arguments: FakeClient())
+    monkeypatch.setattr("pysedna.cli.qrm.agent.connect", lambda *arguments: FakeClient())
     result = CliRunner().invoke(cli, ["qrm", "explain"], env={"NODE_NAME": None})
     assert "there are no pods on node worker-1.example.com" in result.output
 
@@ -215,7 +215,7 @@ def test_a_node_is_named_like_its_host_in_lower_case(tmp_path: Path, monkeypatch
 def test_pods_of_another_machine_are_not_taken_for_pods_that_do_not_run(monkeypatch: pytest.MonkeyPatch) -> None:
     pod = api_object(Pod("prod", "shop", "1", containers={"main": "f" * 64}))
     pod["spec"]["nodeName"] = "other"
-    monkeypatch.setattr("pysedna.cli.qrm.connect", lambda *arguments: FakeClient(pod))
+    monkeypatch.setattr("pysedna.cli.qrm.agent.connect", lambda *arguments: FakeClient(pod))
     result = CliRunner().invoke(cli, ["qrm", "explain", "--node-name", "other"])
     assert result.exit_code == 1
     assert "the pods of node other do not run on this machine" in result.output

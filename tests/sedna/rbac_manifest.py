@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from informers import yaml
-from pysedna.cli.plugins import load_controllers
+from pysedna.cli.sedna.plugins import load_controllers
 from pysedna.controller import LeaderElection, Manager, rbac_manifests
 from pysedna.sedna.api import crds
 from pysedna.sedna.status.manager_view import add_status_page

@@ -6,7 +6,7 @@ import click
 import pytest
 
 from informers import ObjectKey
-from pysedna.cli.diff import render
+from pysedna.cli.operator.diff import render
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.diff.changes import Change, Field, change_of, differences
 from pysedna.controller.diff.effects import Effect, effects

@@ -12,7 +12,7 @@ from click.testing import CliRunner
 
 from informers import Lister, Object, ObjectKey
 from informers.errors import ForbiddenError
-from pysedna.cli.validate import command as validate
+from pysedna.cli.sedna.validate import command as validate
 from pysedna.sedna.edge import EdgeObject, Key
 from pysedna.sedna.jobs.children.job import Job, read_job
 from pysedna.sedna.jobs.learning.workers import input_at

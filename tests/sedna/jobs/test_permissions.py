@@ -11,7 +11,7 @@ import pytest
 
 from informers import Client, ObjectKey, RequestTrace, yaml
 from informers.errors import InformersError
-from pysedna.cli.plugins import load_controllers
+from pysedna.cli.sedna.plugins import load_controllers
 from pysedna.controller import LeaderElection, Manager
 from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.status.manager_view import ManagerView

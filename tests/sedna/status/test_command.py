@@ -9,7 +9,8 @@ import pytest
 from click.testing import CliRunner
 
 from informers.errors import ForbiddenError
-from pysedna.cli import cli, status
+from pysedna.cli import cli
+from pysedna.cli.sedna import status
 from pysedna.sedna.api import crds
 from pysedna.sedna.status import cluster_view
 from pysedna.sedna.status.cluster_view import read_cluster

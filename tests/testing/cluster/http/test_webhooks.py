@@ -17,7 +17,7 @@ from informers.objects.views import Json
 from pysedna.admission import Certificate
 from pysedna.admission.review import Request, Response, allow, deny
 from pysedna.admission.server import AdmissionServer
-from pysedna.cli.webhook import command, handlers
+from pysedna.cli.qrm.webhook import command, handlers
 from pysedna.testing import self_signed
 from pysedna.testing.apiserver.registry.admission.responses import CallError, read
 from pysedna.testing.apiserver.registry.admission.webhooks import apply_patch

@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from pysedna.cli.ceilings import ceiling_option
 from pysedna.cli.common import (
     Failure,
     address,
@@ -17,6 +16,7 @@ from pysedna.cli.common import (
     set_up_logging,
     stop_signal,
 )
+from pysedna.cli.qrm.ceilings import ceiling_option
 
 if TYPE_CHECKING:
     from pysedna.admission.review import Handler

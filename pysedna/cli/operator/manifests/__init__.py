@@ -15,12 +15,12 @@ import click
 
 from pysedna.cli import origins
 from pysedna.cli.common import Failure
-from pysedna.cli.controller_module import ControllerModule, Source, file_or_module
-from pysedna.cli.manifests import folder
+from pysedna.cli.operator.controller_module import ControllerModule, Source, file_or_module
+from pysedna.cli.operator.manifests import folder
 
 if TYPE_CHECKING:
-    from pysedna.cli.manifests.objects import Declarations
-    from pysedna.cli.manifests.options import Options
+    from pysedna.cli.operator.manifests.objects import Declarations
+    from pysedna.cli.operator.manifests.options import Options
 
 DEFAULT_FOLDER = "manifests"
 _MAX_ANNOTATION_BYTES = 256 * 1024  # a client-side apply copies each object into an annotation
@@ -82,8 +82,8 @@ def command(controller: Source, output: Path | None, check: bool, **values: Any)
 
     Options are saved in options.yaml in the folder, and apply to later runs and to --check.
     """
-    from pysedna.cli.manifests.objects import CERTIFICATE_FILE, leftovers, removal_recipes
-    from pysedna.cli.manifests.reconcilers import warnings
+    from pysedna.cli.operator.manifests.objects import CERTIFICATE_FILE, leftovers, removal_recipes
+    from pysedna.cli.operator.manifests.reconcilers import warnings
 
     target = output or (controller.file.parent if controller.file else Path()) / DEFAULT_FOLDER
     given = {name.replace("_", "-"): value for name, value in values.items() if value not in (None, (), False)}
@@ -120,8 +120,8 @@ def generate(
     controller: Source, target: Path, given: Mapping[str, Any]
 ) -> "tuple[dict[str, str], Declarations, Options]":
     """Return the files that `target` should have, and what they follow from. `given` replaces its saved options."""
-    from pysedna.cli.manifests.declarations import declarations_of
-    from pysedna.cli.manifests.objects import files
+    from pysedna.cli.operator.manifests.declarations import declarations_of
+    from pysedna.cli.operator.manifests.objects import files
 
     options = _options(controller, target, given)
     ca = None if options.ca_file is None else _certificates(Path(os.path.normpath(target / options.ca_file)))
@@ -136,7 +136,7 @@ def _options(controller: Source, target: Path, given: Mapping[str, Any]) -> "Opt
     import msgspec
 
     from informers import YAMLError, yaml
-    from pysedna.cli.manifests.options import OPTIONS_FILE, Options
+    from pysedna.cli.operator.manifests.options import OPTIONS_FILE, Options
 
     path = target / OPTIONS_FILE
     source = os.path.relpath(controller.file, target) if controller.file else controller.argument

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NoReturn
 import click
 
 from pysedna.cli.common import Failure, connect, connection_options, namespace, namespace_option, one_line_errors
-from pysedna.cli.plugins import Installed, inspect_controllers
+from pysedna.cli.sedna.plugins import Installed, inspect_controllers
 
 if TYPE_CHECKING:
     from informers import Client

@@ -5,8 +5,8 @@ from pathlib import Path
 import click
 
 from pysedna.cli.common import Failure
-from pysedna.cli.manifests import folder
-from pysedna.cli.plugins import inspect_controllers
+from pysedna.cli.operator.manifests import folder
+from pysedna.cli.sedna.plugins import inspect_controllers
 
 
 @click.command("validate", short_help="Check manifests, such as jobs, without a cluster.")

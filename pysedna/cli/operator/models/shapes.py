@@ -16,7 +16,7 @@ from itertools import chain, count
 import msgspec
 
 from informers.objects.views import Json
-from pysedna.cli.models.embedded import built_in_class
+from pysedna.cli.operator.models.embedded import built_in_class
 
 _OPEN = "x-kubernetes-preserve-unknown-fields"
 _IMPORTED = {"Annotated", "Any", "CustomResource", "Literal", "Meta", "Struct", "UnsetType"}

@@ -14,8 +14,8 @@ from pathlib import PurePosixPath
 from informers import ObjectKey, YAMLError, yaml
 from informers.objects.models import kind_of
 from informers.objects.views import Json
-from pysedna.cli.manifests import reconcilers
-from pysedna.cli.manifests.options import OPTIONS_FILE, Options
+from pysedna.cli.operator.manifests import reconcilers
+from pysedna.cli.operator.manifests.options import OPTIONS_FILE, Options
 from pysedna.controller import Conversion, Permission, Webhook, rbac_manifests
 from pysedna.controller.rbac.resources import GroupResource, Resources
 from pysedna.controller.webhooks.configurations import PORT, webhook_configurations

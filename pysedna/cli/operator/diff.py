@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any, TextIO
 import click
 
 from pysedna.cli.common import Failure, connect, connection_options, namespace_option
-from pysedna.cli.controller_module import ControllerModule, Source, file_or_module
 from pysedna.cli.manager_options import subdomain
+from pysedna.cli.operator.controller_module import ControllerModule, Source, file_or_module
 
 if TYPE_CHECKING:
     from pysedna.controller.diff.changes import Change, Field

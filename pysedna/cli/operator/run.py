@@ -23,8 +23,8 @@ from pysedna.cli.common import (
     control_plane_option,
     set_up_logging,
 )
-from pysedna.cli.controller_module import ControllerModule, Source, file_or_module
 from pysedna.cli.manager_options import ManagerOptions, manager_options, subdomain
+from pysedna.cli.operator.controller_module import ControllerModule, Source, file_or_module
 
 if TYPE_CHECKING:
     from informers import Client
@@ -152,7 +152,7 @@ def _local_cluster(control_plane: ControlPlaneName) -> Iterator[str]:
 
 
 def _run(options: RunOptions) -> None:
-    from pysedna.cli.hints import add_hints
+    from pysedna.cli.operator.hints import add_hints
     from pysedna.controller.manager.own_crds import crds_in, own_crds
 
     controllers = ControllerModule(options.controller)
@@ -255,7 +255,7 @@ def _start_fork_server() -> None:
     """Start the process that `_restart_on_change` forks. It imports pysedna once, so that restarts are fast."""
     from multiprocessing import forkserver
 
-    forkserver.set_forkserver_preload(["pysedna.cli.run", "pysedna.controller"])
+    forkserver.set_forkserver_preload(["pysedna.cli.operator.run", "pysedna.controller"])
     forkserver.ensure_running()
 
 

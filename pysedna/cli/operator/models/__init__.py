@@ -41,7 +41,7 @@ def command(
     from informers.extras import needs_extra
 
     with needs_extra("codegen", "generating classes"):
-        from pysedna.cli.models.source import module_source
+        from pysedna.cli.operator.models.source import module_source
 
     crds = [crd for source in sources for crd in _load(source, kubeconfig, context)]
     try:

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import click
 from click.core import ParameterSource
 
-from pysedna.cli.ceilings import ceiling_option
 from pysedna.cli.common import (
     Failure,
     connect,
@@ -23,6 +22,7 @@ from pysedna.cli.common import (
     stop_signal,
 )
 from pysedna.cli.config_file import config_option
+from pysedna.cli.qrm.ceilings import ceiling_option
 
 if TYPE_CHECKING:
     from qrm.ceilings import Ceilings

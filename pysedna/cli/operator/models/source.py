@@ -8,7 +8,7 @@ import datamodel_code_generator as generator
 
 from informers import GroupVersionKind
 from informers.objects.views import Json
-from pysedna.cli.models.shapes import definitions, field_names
+from pysedna.cli.operator.models.shapes import definitions, field_names
 
 _BASE = "pysedna.controller.CustomResource"
 _STATUS = re.compile(r"^    status: (dict|\w+Status\w*)(\[.*\])?( \| None = None)?$", re.MULTILINE)

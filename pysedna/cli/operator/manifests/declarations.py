@@ -13,12 +13,12 @@ from informers.objects.models import Kind, kind_of
 from informers.objects.views import Json
 from informers.rest.request import Backend
 from pysedna.cli.common import Failure
-from pysedna.cli.controller_module import ControllerModule
-from pysedna.cli.hints import crd_line, field_hints
-from pysedna.cli.manifests.objects import Declarations, Instance, instances
-from pysedna.cli.manifests.options import Options
-from pysedna.cli.manifests.reconcilers import Owned
-from pysedna.cli.run import lease_name
+from pysedna.cli.operator.controller_module import ControllerModule
+from pysedna.cli.operator.hints import crd_line, field_hints
+from pysedna.cli.operator.manifests.objects import Declarations, Instance, instances
+from pysedna.cli.operator.manifests.options import Options
+from pysedna.cli.operator.manifests.reconcilers import Owned
+from pysedna.cli.operator.run import lease_name
 from pysedna.controller import LeaderElection, Manager, Permission
 from pysedna.controller.manager.own_crds import crds_in, defines, own_crds
 from pysedna.controller.rbac.resources import GroupResource, Resources

@@ -76,7 +76,7 @@ class Installed:
 
 def inspect_controllers() -> Installed:
     """Call the setup functions of all installed controllers without a cluster, and return what they declare."""
-    from pysedna.cli.manifests.declarations import offline_manager
+    from pysedna.cli.operator.manifests.declarations import offline_manager
     from pysedna.controller.manager.own_crds import own_crds
     from pysedna.sedna.jobs.reconcile.controller import job_kinds
 

@@ -1,6 +1,6 @@
 """`pysedna manager`: runs the Sedna Global Manager.
 
-It runs the controllers that `pysedna.cli.plugins` finds, so other distributions can add their own.
+It runs the controllers that `pysedna.cli.sedna.plugins` finds, so other distributions can add their own.
 """
 
 import logging
@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from pysedna.cli.common import set_up_logging
-from pysedna.cli.edge_options import EdgeOptions, edge_options
 from pysedna.cli.manager_options import SUBDOMAIN, ManagerOptions, manager_options
-from pysedna.cli.plugins import load_controllers
+from pysedna.cli.sedna.edge_options import EdgeOptions, edge_options
+from pysedna.cli.sedna.plugins import load_controllers
 
 if TYPE_CHECKING:
     from pysedna.controller import Manager

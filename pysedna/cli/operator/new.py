@@ -8,8 +8,8 @@ from pathlib import Path
 import click
 
 from pysedna.cli.common import Failure
-from pysedna.cli.controller_module import Source
-from pysedna.cli.manifests import DEFAULT_FOLDER, folder, generate
+from pysedna.cli.operator.controller_module import Source
+from pysedna.cli.operator.manifests import DEFAULT_FOLDER, folder, generate
 
 TEMPLATE = Path(__file__).parent / "project"
 _FILES = {  # the files of the template, by their directory in the project
@@ -24,7 +24,7 @@ _FILES = {  # the files of the template, by their directory in the project
 def command(name: str) -> None:
     """Write a project with a controller, its tests and its manifests into the new directory NAME."""
     from informers.extras import needs_extra
-    from pysedna.cli.manifests.options import check_name
+    from pysedna.cli.operator.manifests.options import check_name
 
     try:
         check_name(name, "NAME")

@@ -11,7 +11,7 @@ from informers import GroupVersionKind, InformersError
 from informers.kinds import CRD
 from informers.objects.models import kind_of
 from informers.objects.views import Json
-from pysedna.cli.mismatches import mismatches
+from pysedna.cli.operator.mismatches import mismatches
 from pysedna.controller import Manager, Watch
 from pysedna.controller.manager.own_crds import defines
 from pysedna.controller.reconciler.subject import is_custom

@@ -1,0 +1,1 @@
+"""The commands for testing an operator: localcluster, install-kube and simulate."""

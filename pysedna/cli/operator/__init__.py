@@ -1,0 +1,1 @@
+"""The commands that write, run and deploy an operator: new, models, run, manifests and diff."""

@@ -1,0 +1,1 @@
+"""The commands that set OOM priorities on nodes: qrm and webhook."""

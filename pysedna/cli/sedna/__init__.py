@@ -1,0 +1,1 @@
+"""The commands for Sedna jobs: demo, validate, manager, status and tunnel."""
