@@ -26,8 +26,8 @@ class ControlPlane:
     """A control plane on free loopback ports, with its data in a temporary directory. A context manager.
 
     There is no scheduler and no kubelet, so pods stay Pending unless there are simulated nodes
-    (`pysedna.testing.cluster.controllers.setup_nodes`). The garbage collector discovers new kinds within 30 seconds. The
-    servers are killed, and the temporary directory is removed, when the process that started them exits, even by
+    (`pysedna.testing.cluster.controllers.setup_nodes`). The garbage collector discovers new kinds within 30 seconds.
+    The servers are killed, and the temporary directory is removed, when the process that started them exits, even by
     SIGKILL.
 
     With ``USE_EXISTING_CLUSTER=true`` it uses the cluster of the current kubeconfig instead, and starts nothing. Calls

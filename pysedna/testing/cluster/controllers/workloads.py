@@ -1,8 +1,8 @@
 """Runs Deployments, StatefulSets, DaemonSets, Jobs and claims in the embedded cluster.
 
-`pysedna.testing.apiserver.workloads` decides. This controller gives it the few objects that concern one workload, from indexes
-of the caches, and sends its requests. A `Controller` waits until its caches show its own writes before it reconciles a
-key again, so a slow cache does not lead to duplicate pods.
+`pysedna.testing.apiserver.workloads` decides. This controller gives it the few objects that concern one workload, from
+indexes of the caches, and sends its requests. A `Controller` waits until its caches show its own writes before it
+reconciles a key again, so a slow cache does not lead to duplicate pods.
 """
 
 from __future__ import annotations

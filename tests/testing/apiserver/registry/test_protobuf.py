@@ -1,7 +1,7 @@
 """Protobuf bodies, compared with what Go's own encoders make of the same objects.
 
 `encoded_by_go.tsv` is the output of the Go program `tests/kube/encode` for realistic objects. To write it again, in
-`tests/kube`: `cut -f2 ../localcluster/encoded_by_go.tsv | go run ./encode`.
+`tests/kube/clientgo`: `cut -f2 ../../testing/apiserver/registry/encoded_by_go.tsv | go run ./encode`.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Asks webhooks about a write: first those that may change the object, one after the other, then the validating ones.
 
-Other writes happen in the meantime. `pysedna.testing.apiserver.registry.writes` checks afterwards whether the object has
-changed.
+Other writes happen in the meantime. `pysedna.testing.apiserver.registry.writes` checks afterwards whether the object
+has changed.
 """
 
 from __future__ import annotations
