@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Annotated, Any, NamedTuple, Protocol, TypeAlias
 
-from informers.arguments import checked
 from informers.redaction import brief_repr
+from informers.support.arguments import checked
 from workqueue.arguments import Rule
 
 

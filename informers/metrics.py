@@ -13,8 +13,8 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
-from informers.arguments import checked
 from informers.cache.status import InformerMetricsProvider
+from informers.support.arguments import checked
 from workqueue.fork import after_fork
 
 if TYPE_CHECKING:

@@ -19,8 +19,8 @@ from typing import Any
 import msgspec
 import yaml
 
-from informers.arguments import checked
 from informers.errors import YAMLError
+from informers.support.arguments import checked
 
 __all__ = ["dump", "load", "load_all"]
 

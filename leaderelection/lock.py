@@ -14,7 +14,6 @@ from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
-from informers.arguments import checked
 from informers.errors import (
     AlreadyExistsError,
     ApiError,
@@ -33,9 +32,10 @@ from informers.errors import (
     UnauthorizedError,
 )
 from informers.key import KeyLike, ObjectKey, as_key
-from informers.names import check_namespace
+from informers.objects.names import check_namespace
 from informers.objects.timestamps import format_micro_time, parse_micro_time
 from informers.rest.client import Client
+from informers.support.arguments import checked
 from informers.transport.urgency import urgent
 from leaderelection.core import Record, Version
 from leaderelection.errors import FailureReason, LockConflict, LockError

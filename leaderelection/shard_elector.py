@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from informers.arguments import checked
+from informers.support.arguments import checked
 from leaderelection.config import Config
 from leaderelection.core import Record
 from leaderelection.elector import LeaderElector

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from informers.extras import needs_extra
+from informers.support.extras import needs_extra
 
 ROOT = Path(__file__).parents[1]
 WITHOUT_EXTRAS = """
@@ -17,7 +17,7 @@ optional += " datamodel_code_generator lightkube opentelemetry pytest re2 time_m
 sys.modules.update(dict.fromkeys(optional.split()))
 """
 IMPORT_PACKAGES = """
-from informers.extras import MissingExtraError
+from informers.support.extras import MissingExtraError
 for package in sys.argv[1:]:
     try:
         __import__(package)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from informers.private_files import trusted_path, write_private
+from informers.support.private_files import trusted_path, write_private
 from pysedna.testing.cluster import DirectoryError, StateFileError
 from pysedna.testing.cluster.processes.nodes import private_directory
 from pysedna.testing.cluster.state_file import StateFile

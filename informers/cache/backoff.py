@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from informers.arguments import checked
+from informers.support.arguments import checked
 from workqueue.clock import validate_seconds
 from workqueue.rate_limiters import exponential_delay
 

@@ -16,12 +16,12 @@ from typing import Protocol
 
 import msgspec
 
-from informers.arguments import checked
 from informers.errors import FIFOClosed, Timeout
 from informers.key import ObjectKey
 from informers.objects.models import ObjectLike, as_object
 from informers.objects.object import Object
 from informers.objects.resource_version import is_older
+from informers.support.arguments import checked
 from workqueue.arguments import not_coroutine
 from workqueue.clock import Clock, MonotonicClock
 

@@ -9,7 +9,6 @@ from functools import partial
 from types import TracebackType
 from typing import Final, NamedTuple, Protocol, Self
 
-from informers.arguments import checked
 from informers.cache.delta_fifo import Transform
 from informers.cache.indexer import IndexFunction
 from informers.cache.lister import Lister
@@ -19,9 +18,10 @@ from informers.cache.status import InformerMetricsProvider
 from informers.cache.wait_for_sync import wait_for_sync
 from informers.errors import InformerStopped
 from informers.list_watch import ListWatch
-from informers.names import Namespaces, as_namespaces
 from informers.objects.models import Kind, ModelT, as_kind
+from informers.objects.names import Namespaces, as_namespaces
 from informers.objects.selectors import Fields, FieldSelector, Labels, LabelSelector
+from informers.support.arguments import checked
 from workqueue.clock import Clock, Deadline, validate_delay
 from workqueue.fork import after_fork
 

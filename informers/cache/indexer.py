@@ -14,7 +14,6 @@ from typing import Protocol, cast
 
 import msgspec
 
-from informers.arguments import checked
 from informers.errors import InformerInherited, MalformedObjectError, UnknownIndex
 from informers.key import KeyLike, ObjectKey, as_key
 from informers.objects.field import Field
@@ -22,6 +21,7 @@ from informers.objects.models import ObjectLike, as_object
 from informers.objects.object import Object, share_key
 from informers.objects.selectors import split_path
 from informers.redaction import brief_repr
+from informers.support.arguments import checked
 
 NAMESPACE_INDEX = "namespace"
 

@@ -7,14 +7,14 @@ import copy
 from collections.abc import Callable
 from typing import Any, Generic, TypeVar
 
-from informers.arguments import checked, expect
 from informers.cache.indexer import NAMESPACE_INDEX, Indexer, Keys, Objects, Strings
 from informers.errors import ScopeError
 from informers.key import KeyLike, ObjectKey, as_key
-from informers.names import as_namespace, check_scope
 from informers.objects.models import ModelT, kind_name
+from informers.objects.names import as_namespace, check_scope
 from informers.objects.object import Object
 from informers.objects.selectors import Labels, LabelSelector
+from informers.support.arguments import checked, expect
 
 T = TypeVar("T")
 

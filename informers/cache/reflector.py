@@ -14,7 +14,6 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Sequence
 
-from informers.arguments import checked
 from informers.cache.delta_fifo import Delta, DeltaType
 from informers.cache.failure import Failure
 from informers.cache.reflector_core import (
@@ -34,6 +33,7 @@ from informers.list_watch import ListWatch, Versions, WatchEvent, WatchListSuppo
 from informers.objects.object import Object
 from informers.objects.resource_version import has_reached, is_number, is_older
 from informers.redaction import redact_record
+from informers.support.arguments import checked
 from workqueue.clock import Clock, Deadline, MonotonicClock, validate_delay
 
 _log = logging.getLogger(__name__)

@@ -14,12 +14,12 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import Enum
 
-from informers.arguments import checked
 from informers.cache.backoff import Backoff, BackoffConfig
 from informers.cache.failure import Failure, FailureKind, classify
 from informers.errors import describe_exception
 from informers.list_watch import Outage
 from informers.objects.resource_version import is_older
+from informers.support.arguments import checked
 
 
 @checked

@@ -16,7 +16,6 @@ from collections.abc import Callable, Mapping, Sequence
 from contextvars import ContextVar
 from functools import partial
 
-from informers.arguments import checked
 from informers.cache.delta_fifo import DeltaFIFO, Deltas, Transform
 from informers.cache.event import Event, EventType, Reason
 from informers.cache.failure import FailureKind
@@ -52,12 +51,13 @@ from informers.errors import (
 )
 from informers.key import KeyLike, ObjectKey, as_key
 from informers.list_watch import ListWatch
-from informers.names import check_scope
 from informers.objects.compression import Compression
 from informers.objects.models import ObjectLike, as_object
+from informers.objects.names import check_scope
 from informers.objects.object import Object
 from informers.objects.resource_version import has_reached
 from informers.redaction import redact_record
+from informers.support.arguments import checked
 from workqueue.clock import Clock, Deadline, MonotonicClock, validate_delay, validate_time_limit
 from workqueue.fork import after_fork
 

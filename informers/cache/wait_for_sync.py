@@ -7,8 +7,8 @@ import threading
 from collections.abc import Callable, Iterable, Sequence
 from typing import Protocol
 
-from informers.arguments import checked
 from informers.errors import SyncError, SyncTimeout, Timeout
+from informers.support.arguments import checked
 from workqueue.clock import Clock, Deadline
 
 _log = logging.getLogger(__name__)

@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeAlias, cast
 
 import msgspec
 
-from informers.arguments import checked, expect
 from informers.errors import MalformedObjectError
 from informers.key import Model
 from informers.kinds import GroupVersionKind
@@ -25,6 +24,7 @@ from informers.objects.object import Object
 from informers.objects.timestamps import format_micro_time, parse_micro_time
 from informers.objects.views import plain
 from informers.redaction import brief_repr
+from informers.support.arguments import checked, expect
 from workqueue.arguments import Rule
 
 if TYPE_CHECKING:  # type variables have defaults only since Python 3.13

@@ -21,7 +21,6 @@ from typing import Any, TypeVar, get_origin
 import msgspec
 from msgspec.structs import force_setattr
 
-from informers.arguments import expect
 from informers.errors import MalformedObjectError
 from informers.key import ObjectKey
 from informers.objects.client_models import model_builder
@@ -29,6 +28,7 @@ from informers.objects.codec import Codec, is_json
 from informers.objects.source import FieldCache, ObjectSource, decode_fields
 from informers.objects.views import MappingView, plain, thaw, view
 from informers.redaction import brief_repr, redact_secret_message
+from informers.support.arguments import expect
 
 S = TypeVar("S")
 

@@ -16,11 +16,11 @@ from typing import Any, Literal, TypeAlias
 
 import msgspec
 
-from informers.arguments import checked, expect
 from informers.errors import SelectorError
 from informers.objects.models import ObjectLike, as_mapping, to_json
 from informers.objects.object import Object
 from informers.redaction import brief_repr
+from informers.support.arguments import checked, expect
 
 LabelOperator = Literal["in", "notin", "exists", "!", ">", "<"]
 

@@ -9,7 +9,7 @@ from datetime import UTC, datetime, timedelta
 from functools import lru_cache
 from typing import TypeVar
 
-from informers.arguments import checked
+from informers.support.arguments import checked
 
 T = TypeVar("T")
 

@@ -18,7 +18,6 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Self, get_args
 
-from informers.arguments import checked
 from informers.errors import AlreadyExistsError, ForbiddenError, InformersError, NotFoundError
 from informers.key import ObjectKey
 from informers.objects.models import ObjectLike, as_mapping
@@ -33,6 +32,7 @@ from informers.record.correlator import (
 )
 from informers.redaction import redact
 from informers.rest.client import Client
+from informers.support.arguments import checked
 from workqueue.arguments import not_coroutine
 from workqueue.clock import validate_seconds
 from workqueue.fork import after_fork

@@ -12,7 +12,6 @@ from collections.abc import Callable, Mapping, Sequence
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self, TypedDict, Unpack, overload
 
-from informers.arguments import checked, expect
 from informers.errors import BadRequestError, CommandError, InternalError, NotFoundError
 from informers.key import KeyLike, as_key
 from informers.objects.compression import Compression
@@ -23,6 +22,7 @@ from informers.redaction import redact_url
 from informers.rest.http_backend import HttpBackend
 from informers.rest.request import Backend, Command, CommandResult, Request, ResourceInfo, check_key, query_of
 from informers.rest.resource import Resource
+from informers.support.arguments import checked, expect
 from informers.transport.config import InClusterSource, Source, UrlSource
 from informers.transport.impersonation import Impersonation
 from informers.transport.kubeconfig import KubeconfigSource

@@ -18,7 +18,7 @@ import msgspec
 from informers.errors import ScopeError
 from informers.key import ObjectKey
 from informers.list_watch import Outage, WatchListSupport, WatchStream
-from informers.names import as_namespace, check_name, check_scope
+from informers.objects.names import as_namespace, check_name, check_scope
 from informers.objects.object import Object
 from informers.objects.selectors import Fields, FieldSelector, Labels, LabelSelector
 from informers.objects.views import plain

@@ -14,13 +14,12 @@ from typing import Annotated, Any, Generic, Literal
 
 import msgspec
 
-from informers.arguments import checked
 from informers.errors import KindNotFoundError, MalformedResponseError
 from informers.key import KeyLike, ObjectKey, as_key
 from informers.list_watch import ObjectList, WatchStream
-from informers.names import as_namespace, check_name
 from informers.objects.compression import Compression
 from informers.objects.models import OBJECT, ModelT, as_mapping, from_object, kind_name, to_json
+from informers.objects.names import as_namespace, check_name
 from informers.objects.object import Object
 from informers.objects.selectors import FieldRequirement, Fields, Labels
 from informers.objects.source import FieldCache
@@ -45,6 +44,7 @@ from informers.rest.request import (
 )
 from informers.rest.resource_list_watch import ResourceListWatch, describe_scope
 from informers.rest.wait_until import ObjectWait
+from informers.support.arguments import checked
 from workqueue.arguments import not_coroutine
 from workqueue.clock import Deadline, validate_delay
 

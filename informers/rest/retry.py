@@ -9,8 +9,8 @@ import threading
 from collections.abc import Awaitable, Callable, Coroutine, Iterator
 from typing import Any, TypeVar, overload
 
-from informers.arguments import checked
 from informers.errors import ConflictError
+from informers.support.arguments import checked
 from workqueue.clock import Clock, Deadline, MonotonicClock, validate_delay
 
 T = TypeVar("T")

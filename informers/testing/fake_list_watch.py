@@ -14,7 +14,6 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Any, Literal
 
-from informers.arguments import checked
 from informers.errors import (
     ConnectionReset,
     ExpiredError,
@@ -26,6 +25,7 @@ from informers.errors import (
 from informers.key import ObjectKey, as_key
 from informers.list_watch import ListWatch, ObjectList
 from informers.objects.object import Object
+from informers.support.arguments import checked
 from informers.testing.fake_watch import FakeWatch, bookmark
 from informers.testing.version_log import Revision, VersionLog, WriteType
 from workqueue.clock import Clock, MonotonicClock

@@ -41,7 +41,7 @@ from informers.errors import (
 )
 from informers.key import ObjectKey
 from informers.redaction import is_secret_path, redact, redact_secret_message, redact_status, redact_url
-from informers.tracing import start_request_span
+from informers.support.tracing import start_request_span
 from informers.transport.config import Endpoint, Source
 from informers.transport.connection import Cancellation, Exchange
 from informers.transport.credentials import Credentials

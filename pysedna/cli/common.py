@@ -117,7 +117,7 @@ def namespace(
     context: click.Context, option: click.Parameter, value: str | tuple[str, ...] | None
 ) -> str | tuple[str, ...] | None:
     """Validate an option that takes the name of a namespace, once or repeatedly."""
-    from informers.names import NAMESPACE, is_namespace  # importing informers would slow down `--help`
+    from informers.objects.names import NAMESPACE, is_namespace  # importing informers would slow down `--help`
 
     for name in (value,) if isinstance(value, str) else value or ():
         if not is_namespace(name):
@@ -201,7 +201,7 @@ def set_up_logging(level: str, *, short: bool = False, as_json: bool = False) ->
 
 
 def _add_trace_ids(record: logging.LogRecord) -> bool:
-    from informers.tracing import current_ids
+    from informers.support.tracing import current_ids
 
     vars(record).update(current_ids())
     return True

@@ -39,8 +39,8 @@ def export_traces(service: str) -> Iterator[None]:
 
 
 def _should_export() -> bool:
-    from informers.extras import MissingExtraError, needs_extra
-    from informers.tracing import configured_tracer
+    from informers.support.extras import MissingExtraError, needs_extra
+    from informers.support.tracing import configured_tracer
 
     exporter = os.environ.get("OTEL_TRACES_EXPORTER") or "otlp"
     if not _otlp_setting("ENDPOINT") or exporter == "none" or configured_tracer() is not None:

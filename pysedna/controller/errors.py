@@ -24,7 +24,7 @@ import math
 from collections.abc import Sequence
 from typing import Any
 
-from informers.arguments import checked
+from informers.support.arguments import checked
 
 
 class ControllerError(Exception):

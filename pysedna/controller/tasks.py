@@ -15,9 +15,9 @@ from functools import partial
 from typing import Any
 
 from informers import Client, Object, ObjectKey
-from informers.arguments import checked
 from informers.errors import describe_exception
 from informers.objects.models import from_object
+from informers.support.arguments import checked
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.context import Context
 from pysedna.controller.errors import TemporaryError

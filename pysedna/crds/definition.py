@@ -9,10 +9,10 @@ from typing import Any
 
 import msgspec
 
-from informers.arguments import checked
 from informers.objects.built_in_kinds import plural_of
 from informers.objects.views import Json
 from informers.redaction import brief_repr
+from informers.support.arguments import checked
 from pysedna.crds.structural import PRESERVE, json_schema, to_structural, unobserved_status
 
 _ROOT = {"apiVersion": "string", "kind": "string", "metadata": "object"}

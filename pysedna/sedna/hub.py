@@ -16,8 +16,8 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from informers.extras import needs_extra
 from informers.redaction import redact_url
+from informers.support.extras import needs_extra
 
 TOKEN = "HF_TOKEN"
 _NAME = r"\w(?:[\w.-]{0,94}\w)?"

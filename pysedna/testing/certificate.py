@@ -6,8 +6,8 @@ import ipaddress
 import subprocess
 from pathlib import Path
 
-from informers.arguments import checked
-from informers.private_files import trusted_path, write_private
+from informers.support.arguments import checked
+from informers.support.private_files import trusted_path, write_private
 
 
 @checked

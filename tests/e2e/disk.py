@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from informers.private_files import make_trusted_directory
+from informers.support.private_files import make_trusted_directory
 from pysedna.testing import Settings
 from pysedna.testing.control_plane.binaries import KUBERNETES_VERSION
 from pysedna.testing.control_plane.download import PACKAGES, Package, install_packages

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from informers.private_files import write_private
+from informers.support.private_files import write_private
 from pysedna.testing import BinariesMissingError, ControlPlane, self_signed
 from pysedna.testing.control_plane.credentials import for_user
 from tests.support.kubectl import Kubectl

@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from informers import Client, ObjectKey
-from informers.private_files import write_private
+from informers.support.private_files import write_private
 from pysedna.testing import ControlPlane
 from pysedna.testing.control_plane.credentials import for_user
 from qrm import QrmError

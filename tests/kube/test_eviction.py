@@ -12,8 +12,8 @@ import pytest
 
 from informers import ApiError, Client, ForbiddenError, Object, yaml
 from informers.kinds import POD
-from informers.private_files import write_private
 from informers.record.correlator import Correlator, EventRecord, involved_object
+from informers.support.private_files import write_private
 from pysedna.testing import ControlPlane
 from pysedna.testing.control_plane.credentials import for_user
 from qrm import QrmError

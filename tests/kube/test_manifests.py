@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from informers import Object
-from informers.private_files import write_private
+from informers.support.private_files import write_private
 from pysedna.testing import ControlPlane
 from pysedna.testing.control_plane.credentials import for_user
 from tests.support.kubectl import Kubectl

@@ -17,7 +17,7 @@ import pytest
 
 from informers import Client, NotFoundError, Object, ObjectKey, yaml
 from informers.errors import ForbiddenError
-from informers.private_files import write_private
+from informers.support.private_files import write_private
 from leaderelection import Config
 from pysedna.controller import (
     Context,

@@ -22,7 +22,7 @@ import pytest
 
 from informers import Client, Object, yaml
 from informers.objects.views import Json
-from informers.private_files import write_private
+from informers.support.private_files import write_private
 from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.edge import EdgeObject, Key

@@ -298,7 +298,7 @@ def _host_name() -> str:
 
 
 def _run_demo() -> int:
-    from informers.extras import needs_extra
+    from informers.support.extras import needs_extra
 
     with needs_extra("demo", "the demo"):
         from rich.console import Console

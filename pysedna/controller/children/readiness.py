@@ -11,8 +11,8 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from informers.arguments import checked
 from informers.objects.models import ObjectLike, as_mapping, expect_field
+from informers.support.arguments import checked
 
 Fields = Mapping[str, Any]
 

@@ -12,8 +12,8 @@ from contextlib import suppress
 from typing import Any, Literal, TypeVar
 
 from informers import AlreadyExistsError, ConflictError, GroupVersionKind, NotFoundError, Object, ObjectKey, Resource
-from informers.arguments import checked, expect
 from informers.objects.models import ModelT, ObjectLike, as_mapping, as_object, expect_field, from_object, to_json
+from informers.support.arguments import checked, expect
 from pysedna.controller.errors import OwnershipConflict
 from pysedna.controller.loop.caches import CacheMiss, get_live
 from pysedna.controller.loop.guarded_backend import GuardedBackend

@@ -24,7 +24,7 @@ from informers import (
     SharedInformer,
 )
 from informers.cache.failure import FailureKind
-from informers.names import as_namespace
+from informers.objects.names import as_namespace
 from informers.objects.selectors import Labels
 from informers.rest.request import check_key
 from pysedna.controller.loop.seen_secrets import SeenSecrets

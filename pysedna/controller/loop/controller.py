@@ -35,14 +35,14 @@ from informers import (
     SharedInformer,
     Timeout,
 )
-from informers.arguments import checked
 from informers.cache.shared_informer import on_unsynced_read
 from informers.errors import describe_exception
 from informers.key import KeyLike, as_key
 from informers.objects.models import kind_of
 from informers.record import EventRecorder
 from informers.redaction import redact, redact_record
-from informers.tracing import configured_tracer
+from informers.support.arguments import checked
+from informers.support.tracing import configured_tracer
 from leaderelection import NotLeading, bucket_of
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
 from pysedna.controller.loop.attempt import Attempt, Gate, ReconcileLog

@@ -11,9 +11,9 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from informers import Event, LabelSelector, Object, ObjectKey
-from informers.arguments import checked
 from informers.objects.models import Kind, ObjectLike, as_object, expect_field, kind_of
 from informers.objects.selectors import Labels, split_path
+from informers.support.arguments import checked
 
 Predicate = Callable[[Event], bool]
 

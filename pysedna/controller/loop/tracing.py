@@ -1,7 +1,7 @@
 """The OpenTelemetry span of a reconcile. Imported only when the program has configured a tracer provider.
 
 Each reconcile starts a trace, because the queue merges the events that led to it. The span is the current one during
-the reconcile, also in its coroutines, so requests (`informers.tracing`) and the user's own spans become its children.
+the reconcile, also in its coroutines, so requests (`informers.support.tracing`) and the user's own spans become its children.
 """
 
 import traceback

@@ -11,11 +11,11 @@ from dataclasses import KW_ONLY, dataclass, replace
 from typing import Any, cast
 
 from informers import Event, EventType, FieldSelector, LabelSelector, Object, ObjectKey, Reason
-from informers.arguments import checked, expect
 from informers.key import as_key
-from informers.names import Namespaces, as_namespaces
 from informers.objects.models import Kind, kind_of
+from informers.objects.names import Namespaces, as_namespaces
 from informers.objects.selectors import Fields, Labels
+from informers.support.arguments import checked, expect
 from pysedna.controller.loop.predicates import Predicate
 from pysedna.controller.loop.references import NamedBy
 from workqueue.arguments import not_coroutine

@@ -19,10 +19,10 @@ from typing import TYPE_CHECKING
 
 import leaderelection
 from informers import KeyLike
-from informers.arguments import checked
 from informers.key import as_key
 from informers.record import EventRecorder
 from informers.record.correlator import EventType
+from informers.support.arguments import checked
 from leaderelection import NotLeading
 from leaderelection.lock import check_lease_key
 from leaderelection.metrics import ElectorMetricsProvider

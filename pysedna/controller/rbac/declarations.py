@@ -12,9 +12,9 @@ from itertools import product
 from typing import Any
 
 from informers import FieldSelector, ObjectKey
-from informers.arguments import checked
-from informers.names import Namespaces
 from informers.objects.models import KIND, Kind
+from informers.objects.names import Namespaces
+from informers.support.arguments import checked
 from pysedna.controller.loop.watches import CacheOptions, Owns, Watch
 from pysedna.controller.rbac.permission import VERBS, Permission
 from pysedna.controller.rbac.resources import Resources

@@ -9,10 +9,10 @@ from itertools import product
 from typing import Any
 
 from informers import KeyLike
-from informers.arguments import checked
 from informers.key import as_key
-from informers.names import check_namespace
+from informers.objects.names import check_namespace
 from informers.objects.views import Json
+from informers.support.arguments import checked
 
 VERBS = (
     *("get", "list", "watch", "create", "update", "patch", "delete", "deletecollection"),

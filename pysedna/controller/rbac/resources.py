@@ -6,9 +6,9 @@ from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from informers import GroupVersionKind, ResourceInfo
-from informers.arguments import expect
 from informers.objects.built_in_kinds import TRAITS, plural_of
 from informers.objects.models import Kind, ObjectLike, as_mapping, kind_of
+from informers.support.arguments import expect
 
 Definition = ObjectLike | ResourceInfo
 

@@ -12,9 +12,9 @@ from dataclasses import dataclass, replace
 from itertools import product
 from typing import Any
 
-from informers.arguments import expect
 from informers.objects.models import to_json
 from informers.objects.views import Json
+from informers.support.arguments import expect
 from pysedna.controller.rbac.permission import RBAC_GROUP, Permission
 from pysedna.controller.rbac.resources import Resources
 

@@ -10,8 +10,8 @@ from functools import cached_property
 from typing import Any
 
 from informers import Object, ObjectKey
-from informers.arguments import expect
 from informers.objects.models import Kind, kind_of
+from informers.support.arguments import expect
 from pysedna.controller.children import causes
 from pysedna.controller.children.jobs import JOB
 from pysedna.controller.children.marks import Adopt, finalizer_of

@@ -13,8 +13,8 @@ import re
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
-from informers.arguments import checked
 from informers.redaction import redact_url
+from informers.support.arguments import checked
 
 SYSTEM_DIRECTORIES = (
     *("/bin", "/boot", "/dev", "/efi", "/etc", "/home", "/lib", "/lib32", "/lib64", "/libx32"),

@@ -9,12 +9,12 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from typing import Any
 
-from informers.arguments import checked
 from informers.errors import AlreadyExistsError, ApiError, ConflictError, NotFoundError
 from informers.key import ObjectKey
 from informers.objects.models import ObjectLike, as_mapping
 from informers.objects.object import Object
 from informers.rest.client import Client
+from informers.support.arguments import checked
 from pysedna.testing.control_plane.errors import ServerStartError
 
 _POLL = 0.05

@@ -16,8 +16,8 @@ from typing import Any
 
 from informers.errors import NotFoundError
 from informers.key import ObjectKey
-from informers.private_files import write_private
 from informers.rest.client import Client
+from informers.support.private_files import write_private
 from pysedna.testing.control_plane.credentials import for_user
 from pysedna.testing.control_plane.install import wait_until
 

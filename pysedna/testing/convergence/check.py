@@ -12,9 +12,9 @@ from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Any
 
 from informers import KindNotFoundError
-from informers.arguments import checked
-from informers.extras import needs_extra
 from informers.objects.models import Kind, ObjectLike, kind_of, to_json
+from informers.support.arguments import checked
+from informers.support.extras import needs_extra
 from pysedna.controller import Manager
 from pysedna.controller.loop.runtime import Values
 from pysedna.testing.convergence import outside

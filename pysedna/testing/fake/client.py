@@ -9,7 +9,6 @@ from typing import Any
 import msgspec
 
 from informers import KeyLike
-from informers.arguments import checked
 from informers.key import ObjectKey, as_key
 from informers.objects.built_in_kinds import plural_of
 from informers.objects.models import KIND, Kind, ObjectLike, as_mapping, as_object, kind_of
@@ -18,6 +17,7 @@ from informers.objects.source import FieldCache, ObjectSource
 from informers.objects.views import Json
 from informers.rest.client import Client
 from informers.rest.request import CommandResult
+from informers.support.arguments import checked
 from pysedna.testing.apiserver.builtin.kinds import BUILT_IN
 from pysedna.testing.apiserver.registry import crd
 from pysedna.testing.apiserver.registry.managed_fields import with_managers

@@ -7,7 +7,7 @@ from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 
 from informers import ForbiddenError, TransportError
-from informers.tracing import configured_tracer, url_template
+from informers.support.tracing import configured_tracer, url_template
 
 
 @pytest.fixture

@@ -14,10 +14,10 @@ from typing import Any, Generic, NamedTuple, TypeVar
 from weakref import WeakKeyDictionary
 
 from informers import Event, NotFoundError, Object, ObjectKey
-from informers.arguments import checked
 from informers.errors import ConflictError, InformersError
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, GroupVersionKind
 from informers.objects.timestamps import unix_time
+from informers.support.arguments import checked
 from pysedna.controller import Cancelled, Children, Context, Controller, FailedWrite, Manager, Owns, Result, rfc3339
 from pysedna.sedna.api import JobWorker
 from pysedna.sedna.api.common import MODEL, Base

@@ -10,10 +10,10 @@ import re
 from collections.abc import Sequence
 from typing import TypeAlias
 
-from informers.arguments import expect
 from informers.errors import InvalidNameError, ScopeError
 from informers.key import ObjectKey
 from informers.redaction import brief_repr
+from informers.support.arguments import expect
 
 Namespaces: TypeAlias = str | Sequence[str] | None
 

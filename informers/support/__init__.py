@@ -1,0 +1,1 @@
+"""Utilities that all packages of this project share, and that know nothing about Kubernetes."""
