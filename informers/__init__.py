@@ -54,6 +54,7 @@ from informers.errors import (
     MethodNotAllowedError,
     NotAcceptableError,
     NotFoundError,
+    RequestError,
     RequestTimeout,
     ScopeError,
     SelectorError,
@@ -76,7 +77,7 @@ from informers.list_watch import ListWatch, ObjectList, WatchEvent, WatchStream
 from informers.objects.models import Kind, ObjectLike, kind_of, to_json
 from informers.objects.object import Object, OwnerReference
 from informers.objects.selectors import FieldSelector, LabelSelector
-from informers.objects.views import MappingView, thaw
+from informers.objects.views import Json, MappingView, thaw
 from informers.rest.client import Client
 from informers.rest.request import CommandResult, ResourceInfo
 from informers.rest.resource import Resource
@@ -121,6 +122,7 @@ __all__ = [
     "InternalError",
     "InvalidError",
     "InvalidNameError",
+    "Json",
     "KeyLike",
     "KindNotFoundError",
     "Kind",
@@ -144,6 +146,7 @@ __all__ = [
     "Reflector",
     "ReflectorStatus",
     "Registration",
+    "RequestError",
     "RequestTimeout",
     "RequestTrace",
     "Resource",

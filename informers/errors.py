@@ -81,6 +81,7 @@ __all__ = [
     "MethodNotAllowedError",
     "NotAcceptableError",
     "NotFoundError",
+    "RequestError",
     "RequestTimeout",
     "ScopeError",
     "SelectorError",
@@ -96,6 +97,7 @@ __all__ = [
     "UnknownIndex",
     "UnsupportedMediaTypeError",
     "YAMLError",
+    "describe_exception",
 ]
 
 
@@ -104,7 +106,7 @@ class InformersError(Exception):
 
 
 class RequestError(InformersError):
-    """Attributes that all request errors have. Not raised itself."""
+    """The base class of the errors that a request can end with. Catch it to read `retriable` and `maybe_applied`."""
 
     def __init__(
         self,
