@@ -1,46 +1,47 @@
 """Errors of the informers package.
 
 InformersError
-├── ApiError                         the API server returned an error (a `Status`)
-│   ├── BadRequestError              400
-│   ├── UnauthorizedError            401
-│   ├── ForbiddenError               403
-│   ├── NotFoundError                404, the API server says that the object does not exist
-│   ├── KindNotFoundError            404, the kind, version or subresource is not served; its objects may exist
-│   ├── MethodNotAllowedError        405
-│   ├── NotAcceptableError           406
-│   ├── ConflictError                409, the object has changed: read it again, then retry
-│   ├── AlreadyExistsError           409, the name is taken
-│   ├── GoneError                    410
-│   │   └── ExpiredError             410, the resourceVersion or continue token is too old
-│   ├── UnsupportedMediaTypeError    415
-│   ├── InvalidError                 422
-│   ├── TooManyRequestsError         429
-│   ├── InternalError                500
-│   ├── ServiceUnavailableError      503, or a 404 that discovery does not confirm
-│   └── ServerTimeoutError           500 or 504 (reasons ServerTimeout and Timeout)
-├── TransportError                   no complete response was received
-│   ├── ConnectionRefused
-│   ├── DnsError
-│   ├── TlsError
-│   ├── ConnectionReset
-│   └── RequestTimeout               (also TimeoutError)
-├── MalformedResponseError           the response does not follow the API's conventions
-├── MalformedObjectError             (also ValueError) the data is not a Kubernetes object
-├── ConfigError                      the kubeconfig or in-cluster configuration is invalid
-├── YAMLError                        (also ValueError) the text is not YAML that kubectl would read
-├── SelectorError                    (also ValueError) invalid label or field selector
-├── ScopeError                       (also ValueError) a namespace is missing, or given for a cluster-scoped kind
-├── InvalidNameError                 (also ValueError) no object can have this name or namespace
-├── CommandError                     a command in a container failed
-├── ClientClosed                     the client was closed
-├── SyncError                        a cache did not sync; the message says why
-│   └── SyncTimeout                  within the timeout (also Timeout)
-├── InformerStopped                  the informer was stopped before or during the call
-│   └── InformerInherited            (also RuntimeError) it runs in the process from which this one was forked
-├── UnknownIndex                     (also KeyError) no index has this name
-├── FIFOClosed                       the queue is closed and empty
-└── Timeout                          (also TimeoutError) a wait timed out
+├── RequestError                         a request has failed
+│   ├── ApiError                         the API server returned an error (a `Status`)
+│   │   ├── BadRequestError              400
+│   │   ├── UnauthorizedError            401
+│   │   ├── ForbiddenError               403
+│   │   ├── NotFoundError                404, the API server says that the object does not exist
+│   │   ├── KindNotFoundError            404, the kind, version or subresource is not served; its objects may exist
+│   │   ├── MethodNotAllowedError        405
+│   │   ├── NotAcceptableError           406
+│   │   ├── ConflictError                409, the object has changed: read it again, then retry
+│   │   ├── AlreadyExistsError           409, the name is taken
+│   │   ├── GoneError                    410
+│   │   │   └── ExpiredError             410, the resourceVersion or continue token is too old
+│   │   ├── UnsupportedMediaTypeError    415
+│   │   ├── InvalidError                 422
+│   │   ├── TooManyRequestsError         429
+│   │   ├── InternalError                500
+│   │   ├── ServiceUnavailableError      503, or a 404 that discovery does not confirm
+│   │   └── ServerTimeoutError           500 or 504 (reasons ServerTimeout and Timeout)
+│   ├── TransportError                   no complete response was received
+│   │   ├── ConnectionRefused
+│   │   ├── DnsError
+│   │   ├── TlsError
+│   │   ├── ConnectionReset
+│   │   └── RequestTimeout               (also TimeoutError)
+│   └── MalformedResponseError           the response does not follow the API's conventions
+├── MalformedObjectError                 (also ValueError) the data is not a Kubernetes object
+├── ConfigError                          the kubeconfig or in-cluster configuration is invalid
+├── YAMLError                            (also ValueError) the text is not YAML that kubectl would read
+├── SelectorError                        (also ValueError) invalid label or field selector
+├── ScopeError                           (also ValueError) a namespace is missing, or given for a cluster-scoped kind
+├── InvalidNameError                     (also ValueError) no object can have this name or namespace
+├── CommandError                         a command in a container failed
+├── ClientClosed                         the client was closed
+├── SyncError                            a cache did not sync; the message says why
+│   └── SyncTimeout                      within the timeout (also Timeout)
+├── InformerStopped                      the informer was stopped before or during the call
+│   └── InformerInherited                (also RuntimeError) it runs in the process from which this one was forked
+├── UnknownIndex                         (also KeyError) no index has this name
+├── FIFOClosed                           the queue is closed and empty
+└── Timeout                              (also TimeoutError) a wait timed out
 
 `retriable` says whether the same call may succeed later without any other change. `maybe_applied` says whether a write
 may have taken effect although it failed; it is False for reads, and when the server's response rules it out.
@@ -52,7 +53,6 @@ from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from informers.key import ObjectKey
-from informers.redaction import redact
 
 __all__ = [
     "AlreadyExistsError",
@@ -97,7 +97,6 @@ __all__ = [
     "UnknownIndex",
     "UnsupportedMediaTypeError",
     "YAMLError",
-    "describe_exception",
 ]
 
 
@@ -530,12 +529,3 @@ class UnknownIndex(InformersError, KeyError):
 
     def __str__(self) -> str:
         return str(self.args[0]) if self.args else ""
-
-
-def describe_exception(error: BaseException) -> str:
-    """Return the type and the redacted message of an exception. Never raises, even if its `__str__` does."""
-    try:
-        text = str(error)
-    except Exception:  # noqa: BLE001 - `__str__` may be user code
-        text = "(its message cannot be formatted)"
-    return f"{type(error).__name__}: {redact(text)}"

@@ -216,3 +216,12 @@ class _BriefRepr(reprlib.Repr):
         if hasattr(x, "metadata") and not isinstance(x, type):
             return f"a model of the class {type(x).__name__}"
         return super().repr1(x, level) if type(x) in (list, tuple) else redact(repr(x))[:100]
+
+
+def describe_exception(error: BaseException) -> str:
+    """Return the type and the redacted message of an exception. Never raises, even if its `__str__` does."""
+    try:
+        text = str(error)
+    except Exception:  # noqa: BLE001 - `__str__` may be user code
+        text = "(its message cannot be formatted)"
+    return f"{type(error).__name__}: {redact(text)}"

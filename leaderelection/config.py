@@ -16,7 +16,7 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 
-from informers.support.arguments import checked
+from informers.support import checked
 from leaderelection.errors import ElectionConfigError
 
 _MAX_LEASE_DURATION = 2**31 - 1  # an int32 in the API

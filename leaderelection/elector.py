@@ -18,7 +18,7 @@ from contextlib import closing, contextmanager
 from functools import partial
 from typing import TYPE_CHECKING
 
-from informers.support.arguments import checked
+from informers.support import checked
 from leaderelection.clock import WAKE_INTERVAL, BootClock
 from leaderelection.config import Config
 from leaderelection.core import ElectorCore, Record, Write

@@ -14,13 +14,18 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from informers.errors import AlreadyExistsError, ConflictError, NotFoundError
-from informers.key import KeyLike, ObjectKey, as_key
-from informers.objects.models import ModelT, from_object
-from informers.objects.object import Object
-from informers.rest.resource import Resource
-from informers.rest.retry import retry_on_conflict
-from informers.support.arguments import checked
+from informers import (
+    AlreadyExistsError,
+    ConflictError,
+    KeyLike,
+    NotFoundError,
+    Object,
+    ObjectKey,
+    Resource,
+    retry_on_conflict,
+)
+from informers.objects import ModelT, as_key, from_object
+from informers.support import checked
 from leaderelection.core import version_number
 from leaderelection.errors import Superseded
 from leaderelection.leadership import Leadership

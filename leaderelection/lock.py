@@ -14,15 +14,18 @@ from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Protocol, runtime_checkable
 
-from informers.errors import (
+from informers import (
     AlreadyExistsError,
     ApiError,
+    Client,
     ConflictError,
     ForbiddenError,
     InformersError,
     InvalidNameError,
+    KeyLike,
     KindNotFoundError,
     NotFoundError,
+    ObjectKey,
     RequestTimeout,
     ScopeError,
     ServerTimeoutError,
@@ -31,18 +34,14 @@ from informers.errors import (
     TransportError,
     UnauthorizedError,
 )
-from informers.key import KeyLike, ObjectKey, as_key
-from informers.objects.names import check_namespace
-from informers.objects.timestamps import format_micro_time, parse_micro_time
-from informers.rest.client import Client
-from informers.support.arguments import checked
-from informers.transport.urgency import urgent
+from informers.objects import as_key, check_namespace, format_micro_time, parse_micro_time
+from informers.support import checked
+from informers.transport import urgent
 from leaderelection.core import Record, Version
 from leaderelection.errors import FailureReason, LockConflict, LockError
 
 if TYPE_CHECKING:
-    from informers.list_watch import ListWatch, WatchStream
-    from informers.objects.object import Object
+    from informers import ListWatch, Object, WatchStream
 
 
 _TABLE_ANNOTATION = "leaderelection.pysedna.io/shards"

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Protocol
 
-from informers.support.arguments import checked
+from informers.support import checked
 from leaderelection.errors import FailureReason
 
 if TYPE_CHECKING:

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from informers.support.arguments import checked
+from informers.support import checked
 from leaderelection.config import Config
 from leaderelection.core import Record
 from leaderelection.elector import LeaderElector

@@ -29,7 +29,8 @@ from typing import Annotated
 
 import msgspec
 
-from informers.key import KeyLike, as_key
+from informers import KeyLike
+from informers.objects import as_key
 from leaderelection.config import Config
 from leaderelection.core import ElectorCore, Record, Term, Write, token_of
 

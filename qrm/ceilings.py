@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Self
 
-from informers.objects.names import is_namespace
+from informers.objects import is_namespace
 from qrm.qos import LAST, QoSLevel
 
 MIRROR_KEY = "kubernetes.io/config.mirror"

@@ -11,8 +11,7 @@ from typing import Any
 
 import msgspec
 
-from informers import Object
-from informers.list_watch import ListWatch, ObjectList, WatchEvent, WatchStream
+from informers import ListWatch, Object, ObjectList, WatchEvent, WatchStream
 from qrm.ceilings import MIRROR_KEY
 from qrm.eviction.ranking import memory_request
 from qrm.pods import STATUS_KEYS

@@ -19,9 +19,8 @@ from informers.errors import (
     ScopeError,
     TlsError,
     TransportError,
-    describe_exception,
 )
-from informers.redaction import redact
+from informers.redaction import describe_exception, redact
 
 
 class FailureKind(Enum):

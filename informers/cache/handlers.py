@@ -14,9 +14,9 @@ from dataclasses import dataclass
 
 from informers.cache.event import Event, EventType, Reason
 from informers.cache.pending_events import Batch, Pending
-from informers.errors import SyncError, SyncTimeout, describe_exception
+from informers.errors import SyncError, SyncTimeout
 from informers.objects.object import Object
-from informers.redaction import redact_record
+from informers.redaction import describe_exception, redact_record
 from informers.support.arguments import checked
 from workqueue.arguments import not_coroutine
 from workqueue.clock import Clock, Deadline

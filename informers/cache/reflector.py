@@ -31,7 +31,7 @@ from informers.errors import ExpiredError
 from informers.key import ObjectKey
 from informers.list_watch import ListWatch, Versions, WatchEvent, WatchListSupport, WatchStream
 from informers.objects.object import Object
-from informers.objects.resource_version import has_reached, is_number, is_older
+from informers.objects.resource_version import has_reached, is_numeric_version, is_older
 from informers.redaction import redact_record
 from informers.support.arguments import checked
 from workqueue.clock import Clock, Deadline, MonotonicClock, validate_delay
@@ -346,7 +346,7 @@ class Reflector:
             return None
         self._counters.counts["lists"] += 1
         versions, version = self._source.versions(timeout=self._request_timeout) or ({}, "")
-        if not is_number(version) or is_older(version, self._core.version):
+        if not is_numeric_version(version) or is_older(version, self._core.version):
             return None
         if known() == versions:
             return version

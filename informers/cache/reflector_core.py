@@ -16,9 +16,9 @@ from enum import Enum
 
 from informers.cache.backoff import Backoff, BackoffConfig
 from informers.cache.failure import Failure, FailureKind, classify
-from informers.errors import describe_exception
 from informers.list_watch import Outage
 from informers.objects.resource_version import is_older
+from informers.redaction import describe_exception
 from informers.support.arguments import checked
 
 

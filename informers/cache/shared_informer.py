@@ -47,7 +47,6 @@ from informers.errors import (
     SyncError,
     SyncTimeout,
     Timeout,
-    describe_exception,
 )
 from informers.key import KeyLike, ObjectKey, as_key
 from informers.list_watch import ListWatch
@@ -56,7 +55,7 @@ from informers.objects.models import ObjectLike, as_object
 from informers.objects.names import check_scope
 from informers.objects.object import Object
 from informers.objects.resource_version import has_reached
-from informers.redaction import redact_record
+from informers.redaction import describe_exception, redact_record
 from informers.support.arguments import checked
 from workqueue.clock import Clock, Deadline, MonotonicClock, validate_delay, validate_time_limit
 from workqueue.fork import after_fork

@@ -37,12 +37,12 @@ else:
     ModelT = TypeVar("ModelT")
 
 
-KIND = Rule(
+KIND_RULE = Rule(
     'a kind (a model class, or a pair such as ("apps/v1", "Deployment"); a class of your own needs a class attribute '
     "api_version)",
     lambda value: _parse_kind(value) is not None,
 )
-Kind: TypeAlias = Annotated[type[Any] | tuple[str, str], KIND]
+Kind: TypeAlias = Annotated[type[Any] | tuple[str, str], KIND_RULE]
 """A model class, or a pair (api_version, kind)."""
 
 OBJECT = Rule(
@@ -74,7 +74,7 @@ def kind_of(kind: Kind) -> GroupVersionKind:
     :raises TypeError: it is neither
     """
     if (parsed := _parse_kind(kind)) is None:
-        raise TypeError(f"kind: expected {KIND.expected}, got {brief_repr(kind)}")
+        raise TypeError(f"kind: expected {KIND_RULE.expected}, got {brief_repr(kind)}")
     return parsed
 
 

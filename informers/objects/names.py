@@ -18,7 +18,7 @@ from informers.support.arguments import expect
 Namespaces: TypeAlias = str | Sequence[str] | None
 
 _DNS_LABEL = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")  # RFC 1123
-NAMESPACE = "the name of one namespace (1 to 63 lower-case letters, digits and '-', with no '-' at either end)"
+NAMESPACE_SYNTAX = "the name of one namespace (1 to 63 lower-case letters, digits and '-', with no '-' at either end)"
 """What `is_namespace` accepts, for error messages."""
 
 
@@ -30,7 +30,7 @@ def is_namespace(name: str) -> bool:
 def check_namespace(name: str, argument: str = "namespace") -> None:
     """Raise InvalidNameError unless a namespace can have this name."""
     if not is_namespace(name):
-        raise InvalidNameError(f"{argument}: expected {NAMESPACE}, got {brief_repr(name)}")
+        raise InvalidNameError(f"{argument}: expected {NAMESPACE_SYNTAX}, got {brief_repr(name)}")
 
 
 def as_namespace(namespace: str | None) -> str | None:

@@ -5,10 +5,10 @@ from __future__ import annotations
 
 def is_older(version: str, than: str) -> bool:
     """Whether both versions are numbers and the first is lower. Other versions can only be compared for equality."""
-    return is_number(version) and is_number(than) and _order(version) < _order(than)
+    return is_numeric_version(version) and is_numeric_version(than) and _order(version) < _order(than)
 
 
-def is_number(version: str) -> bool:
+def is_numeric_version(version: str) -> bool:
     """Whether a version is a number, and can be compared with others."""
     return version.isdecimal() and version.isascii()
 
@@ -21,4 +21,6 @@ def _order(version: str) -> tuple[int, str]:
 
 def has_reached(version: str, target: str) -> bool:
     """Whether `version` is `target`, or is known to be newer."""
-    return version == target or (is_number(version) and is_number(target) and not is_older(version, target))
+    return version == target or (
+        is_numeric_version(version) and is_numeric_version(target) and not is_older(version, target)
+    )

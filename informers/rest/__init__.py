@@ -1,1 +1,20 @@
-"""The REST client: resources, discovery, decoding, watch streams."""
+"""The REST client: resources, discovery, decoding, watch streams.
+
+The other packages of this project may import the names below. Users import from `informers`.
+"""
+
+from informers.rest.client import ClientOptions, wrap_new_clients
+from informers.rest.decoder import Malformed, ObjectDecoder
+from informers.rest.request import Backend, Command, Request, check_key, yaml_safe
+
+__all__ = [
+    "Backend",
+    "ClientOptions",
+    "Command",
+    "Malformed",
+    "ObjectDecoder",
+    "Request",
+    "check_key",
+    "wrap_new_clients",
+    "yaml_safe",
+]

@@ -15,7 +15,7 @@ from informers.cache.shared_informer import SharedInformer
 from informers.key import ObjectKey
 from informers.list_watch import ListWatch
 from informers.objects.object import Object
-from informers.objects.resource_version import is_number, is_older
+from informers.objects.resource_version import is_numeric_version, is_older
 from workqueue.clock import MonotonicClock
 
 _POLL_INTERVAL = 0.05
@@ -190,7 +190,7 @@ def _same(obj: Object, other: Object) -> bool:
 
 
 def _at(obj: Object) -> str:
-    version = obj.resource_version if is_number(obj.resource_version) else repr(obj.resource_version)
+    version = obj.resource_version if is_numeric_version(obj.resource_version) else repr(obj.resource_version)
     return f"{obj.key} ({obj.uid}) at {version}"
 
 

@@ -1,1 +1,9 @@
-"""HTTP connections: deadlines, TLS, kubeconfig files and credentials."""
+"""HTTP connections: deadlines, TLS, kubeconfig files and credentials.
+
+The other packages of this project may import the names below. Users import from `informers`.
+"""
+
+from informers.transport.connection import Cancellation
+from informers.transport.urgency import urgent
+
+__all__ = ["Cancellation", "urgent"]

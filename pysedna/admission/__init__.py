@@ -4,7 +4,7 @@
 `pysedna.testing.local_webhooks` in a test.
 """
 
-from informers.support.extras import needs_extra
+from informers.support import needs_extra
 from pysedna.admission.certificate import Certificate
 
 with needs_extra("webhook", "a webhook"):

@@ -8,7 +8,7 @@ import ssl
 import threading
 from pathlib import Path
 
-from informers.support.arguments import checked
+from informers.support import checked
 
 _log = logging.getLogger(__name__)
 

@@ -7,8 +7,7 @@ from collections.abc import Sequence
 
 import msgspec
 
-from informers.errors import MalformedObjectError
-from informers.objects.views import Json
+from informers import Json, MalformedObjectError
 from informers.redaction import redact, redact_record
 from pysedna.controller.webhooks.conversion import Conversion, convert
 from pysedna.serving.json_size import check_decoded_size

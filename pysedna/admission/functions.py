@@ -6,11 +6,8 @@ import re
 from functools import partial
 from typing import Any
 
-from informers.errors import MalformedObjectError
-from informers.objects.models import Kind, to_json
-from informers.objects.object import Object
-from informers.objects.unknown_fields import apply_changes
-from informers.objects.views import Json
+from informers import Json, Kind, MalformedObjectError, Object, to_json
+from informers.objects import apply_changes
 from pysedna.admission.review import Handler, Request, Response, allow, deny, patch
 from pysedna.controller.loop.runtime import Values
 from pysedna.controller.webhooks.request import AdmissionRequest, Denial

@@ -13,8 +13,7 @@ from typing import Any, Generic, Literal, TypeVar
 import jsonpatch
 import msgspec
 
-from informers.errors import ApiError
-from informers.objects.views import Json
+from informers import ApiError, Json
 
 _MAX_FIELD = 128  # bytes of the uid and of the operation
 _MAX_TEXT = 16 << 10  # characters of a message or a warning, which often quote the request

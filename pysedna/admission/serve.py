@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 
-from informers.support.arguments import checked
+from informers.support import checked
 from pysedna.admission.certificate import Certificate
 from pysedna.admission.functions import handler
 from pysedna.admission.review import Handler

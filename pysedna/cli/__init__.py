@@ -71,7 +71,7 @@ def main() -> None:
     except (KeyboardInterrupt, click.Abort):
         code = SIGNALLED
     except ModuleNotFoundError as error:
-        from informers.support.extras import MissingExtraError
+        from informers.support import MissingExtraError
 
         if not isinstance(error, MissingExtraError):
             raise

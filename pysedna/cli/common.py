@@ -13,7 +13,7 @@ import click
 
 if TYPE_CHECKING:
     from informers import Client
-    from informers.rest.client import ClientOptions
+    from informers.rest import ClientOptions
 
 F = TypeVar("F", bound=Callable[..., object])
 ControlPlaneName = Literal["embedded", "real"]
@@ -117,11 +117,11 @@ def namespace(
     context: click.Context, option: click.Parameter, value: str | tuple[str, ...] | None
 ) -> str | tuple[str, ...] | None:
     """Validate an option that takes the name of a namespace, once or repeatedly."""
-    from informers.objects.names import NAMESPACE, is_namespace  # importing informers would slow down `--help`
+    from informers.objects import NAMESPACE_SYNTAX, is_namespace  # importing informers would slow down `--help`
 
     for name in (value,) if isinstance(value, str) else value or ():
         if not is_namespace(name):
-            raise click.BadParameter(f"expected {NAMESPACE}, got {name!r}.")
+            raise click.BadParameter(f"expected {NAMESPACE_SYNTAX}, got {name!r}.")
     return value
 
 
@@ -201,7 +201,7 @@ def set_up_logging(level: str, *, short: bool = False, as_json: bool = False) ->
 
 
 def _add_trace_ids(record: logging.LogRecord) -> bool:
-    from informers.support.tracing import current_ids
+    from informers.support import current_ids
 
     vars(record).update(current_ids())
     return True

@@ -39,8 +39,7 @@ def export_traces(service: str) -> Iterator[None]:
 
 
 def _should_export() -> bool:
-    from informers.support.extras import MissingExtraError, needs_extra
-    from informers.support.tracing import configured_tracer
+    from informers.support import MissingExtraError, configured_tracer, needs_extra
 
     exporter = os.environ.get("OTEL_TRACES_EXPORTER") or "otlp"
     if not _otlp_setting("ENDPOINT") or exporter == "none" or configured_tracer() is not None:

@@ -5,7 +5,7 @@ You write a function `reconcile(obj, context)` that says what should exist for a
 only one replica act at a time. `Manager.controller` is the level below, whose function gets only a key.
 """
 
-from informers.objects.timestamps import rfc3339
+from informers.objects import rfc3339
 from informers.record import EventRecord, EventRecorder
 from leaderelection import NotLeading
 from pysedna.controller.children.pause import is_paused

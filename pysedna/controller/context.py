@@ -11,12 +11,10 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, TypeVar, overload
 
-from informers import Client, KeyLike, KindNotFoundError, Lister, Object
-from informers.key import as_key
-from informers.objects.models import Kind, from_object, kind_of
-from informers.objects.selectors import Labels
+from informers import Client, KeyLike, Kind, KindNotFoundError, Lister, Object, kind_of
+from informers.objects import Labels, as_key, from_object
 from informers.record import EventRecorder
-from informers.support.arguments import checked
+from informers.support import checked
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.result import Child, Children
 from pysedna.controller.errors import ControllerError

@@ -11,7 +11,7 @@ from typing import Annotated, Any, ClassVar, Literal, dataclass_transform
 import msgspec
 
 from informers import ObjectKey
-from informers.support.arguments import checked
+from informers.support import checked
 from pysedna.controller.helpers.conditions import set_condition
 from pysedna.crds.formats import FORMATS
 

@@ -24,7 +24,7 @@ import math
 from collections.abc import Sequence
 from typing import Any
 
-from informers.support.arguments import checked
+from informers.support import checked
 
 
 class ControllerError(Exception):

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from typing import Protocol, cast
 
 from informers import ObjectKey
-from informers.support.arguments import expect
+from informers.support import expect
 from pysedna.controller.context import Context, context_of
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.result import Result

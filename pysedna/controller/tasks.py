@@ -15,9 +15,8 @@ from functools import partial
 from typing import Any
 
 from informers import Client, Object, ObjectKey
-from informers.errors import describe_exception
-from informers.objects.models import from_object
-from informers.support.arguments import checked
+from informers.objects import from_object
+from informers.support import checked, describe_exception
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.context import Context
 from pysedna.controller.errors import TemporaryError

@@ -9,10 +9,9 @@ from typing import Any
 
 import msgspec
 
-from informers.objects.built_in_kinds import plural_of
-from informers.objects.views import Json
-from informers.redaction import brief_repr
-from informers.support.arguments import checked
+from informers import Json
+from informers.objects import plural_of
+from informers.support import brief_repr, checked
 from pysedna.crds.structural import PRESERVE, json_schema, to_structural, unobserved_status
 
 _ROOT = {"apiVersion": "string", "kind": "string", "metadata": "object"}

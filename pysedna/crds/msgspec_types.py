@@ -14,7 +14,7 @@ from typing import Any, ClassVar, get_origin, get_type_hints
 import msgspec
 from msgspec import inspect
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.crds.descriptions import class_description, field_descriptions
 from pysedna.crds.formats import FORMATS
 from pysedna.crds.patterns import for_server

@@ -10,7 +10,7 @@ from pydantic import BaseModel
 from pydantic.json_schema import GenerateJsonSchema
 from pydantic_core import SchemaValidator, core_schema
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.crds.descriptions import field_descriptions
 from pysedna.crds.formats import FORMATS
 from pysedna.crds.patterns import for_server

@@ -12,7 +12,7 @@ from contextlib import suppress
 from datetime import datetime
 from typing import Any
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.crds import msgspec_types, patterns
 
 PRESERVE = "x-kubernetes-preserve-unknown-fields"

@@ -16,8 +16,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from informers.redaction import redact_url
-from informers.support.extras import needs_extra
+from informers.support import needs_extra, redact_url
 
 TOKEN = "HF_TOKEN"
 _NAME = r"\w(?:[\w.-]{0,94}\w)?"

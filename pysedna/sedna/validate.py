@@ -12,10 +12,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from informers import Object, YAMLError, yaml
-from informers.errors import ApiError, KindNotFoundError
-from informers.kinds import GroupVersionKind
-from informers.objects.views import Json
+from informers import ApiError, GroupVersionKind, Json, KindNotFoundError, Object, YAMLError, yaml
 from informers.redaction import redact
 from pysedna.sedna.api.common import GROUP
 from pysedna.sedna.jobs import JobKind, JobOptions

@@ -6,7 +6,7 @@ The pytest fixtures are in `pysedna.pytest_plugin`.
 from importlib import import_module
 from typing import TYPE_CHECKING
 
-from informers.support.extras import needs_extra
+from informers.support import needs_extra
 from pysedna.testing.certificate import self_signed
 from pysedna.testing.control_plane.control_plane import ControlPlane
 from pysedna.testing.control_plane.download import install_binaries

@@ -6,8 +6,7 @@ import ipaddress
 import subprocess
 from pathlib import Path
 
-from informers.support.arguments import checked
-from informers.support.private_files import trusted_path, write_private
+from informers.support import checked, trusted_path, write_private
 
 
 @checked

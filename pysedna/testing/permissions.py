@@ -14,9 +14,8 @@ from typing import Any, NamedTuple, cast
 
 import msgspec
 
-from informers import Client, FieldSelector, WatchStream
-from informers.rest.decoder import ObjectDecoder
-from informers.rest.request import Backend, Command, CommandResult, Request
+from informers import Client, CommandResult, FieldSelector, WatchStream
+from informers.rest import Backend, Command, ObjectDecoder, Request
 from pysedna.controller import Manager
 from pysedna.controller.rbac.declarations import Permit
 from pysedna.controller.rbac.permission import RBAC_GROUP, Permission, allows, verb_order

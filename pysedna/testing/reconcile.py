@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from informers import Client, InformersError, KeyLike
-from informers.key import as_key
-from informers.support.arguments import checked
+from informers.objects import as_key
+from informers.support import checked
 from pysedna.controller import Manager, Result
 from pysedna.controller.loop.controller import run_once
 from pysedna.controller.loop.runtime import Values

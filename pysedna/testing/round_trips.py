@@ -8,11 +8,9 @@ from collections.abc import Callable, Mapping
 from difflib import get_close_matches
 from typing import TYPE_CHECKING, Any
 
-from informers.errors import describe_exception
-from informers.objects.models import from_object, kind_of
-from informers.objects.views import Json
-from informers.support.arguments import checked
-from informers.support.extras import needs_extra
+from informers import Json, kind_of
+from informers.objects import from_object
+from informers.support import checked, describe_exception, needs_extra
 from pysedna.controller import Conversion, Manager, crd
 from pysedna.controller.webhooks.conversion import convert, encode
 from pysedna.testing.convergence.states import changes

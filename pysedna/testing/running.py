@@ -8,8 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 from informers import Client
-from informers.objects.names import Namespaces
-from informers.support.arguments import checked
+from informers.objects import Namespaces
+from informers.support import checked
 from pysedna.controller import LeaderElection, Manager
 from pysedna.controller.loop.runtime import Values
 from pysedna.controller.manager.manager import use_stand_ins

@@ -14,7 +14,7 @@ from typing import Any
 
 from hypothesis import strategies as st
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.crds.patterns import SEPARATORS
 from pysedna.testing.apiserver.registry.schema import INT_OR_STRING
 

@@ -13,11 +13,9 @@ from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
-from informers.errors import NotFoundError
-from informers.objects.models import ObjectLike, as_mapping
-from informers.objects.views import Json
-from informers.rest.client import Client
-from informers.support.arguments import checked
+from informers import Client, Json, NotFoundError, ObjectLike
+from informers.objects import as_mapping
+from informers.support import checked
 from pysedna.controller import Manager
 from pysedna.controller.loop.runtime import Values
 from pysedna.controller.manager.manager import runtime_of, use_stand_ins

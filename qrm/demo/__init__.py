@@ -5,7 +5,7 @@ limit of their own, also for tests. `pinned_map` is the third part: it restarts 
 pinned on a private file system (`bpffs`). The demo needs the `demo` extra (rich).
 """
 
-from informers.support.extras import needs_extra
+from informers.support import needs_extra
 
 with needs_extra("demo", "the demo"):
     from qrm.demo.story import run

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, Self
 
-from informers.objects.quantity import parse_quantity
+from informers.objects import parse_quantity
 from qrm.ceilings import MIRROR_KEY
 from qrm.pods import STATUS_KEYS, Pod
 from qrm.qos import IGNORED

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from informers.objects.quantity import parse_quantity
+from informers.objects import parse_quantity
 from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
 from qrm.oom.order import EXEMPT, Container, kubelet_score_adj, points
 from qrm.pods import Pod

@@ -3,7 +3,7 @@
 It needs the extra `qrm` (grpcio and protobuf). The rest of `qrm` does not.
 """
 
-from informers.support.extras import needs_extra
+from informers.support import needs_extra
 
 with needs_extra("qrm", "the memory plugin"):
     from qrm.plugin.memory_plugin import MemoryPlugin

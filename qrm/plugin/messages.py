@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import TypeVar
 
-from informers.objects.quantity import parse_quantity
+from informers.objects import parse_quantity
 from qrm.ceilings import DEFAULT_CEILINGS, Ceilings
 from qrm.errors import InvalidRequest
 from qrm.plugin.memory import Allocation, NodeMemory, Request

@@ -12,7 +12,7 @@ from typing import IO
 
 import msgspec
 
-from informers.support.private_files import make_trusted_directory, trusted_path
+from informers.support import make_trusted_directory, trusted_path
 from qrm.errors import QrmError
 from qrm.plugin.memory import Allocation, Pods
 

@@ -156,7 +156,7 @@ def _commands(images: tuple[str, ...]) -> dict[str, list[str]]:
 
 
 def _copy(kubeconfig: str, target: Path) -> None:
-    from informers.support.private_files import write_private
+    from informers.support import write_private
 
     try:
         write_private(target, Path(kubeconfig).read_text())

@@ -158,7 +158,7 @@ def _own_traceback() -> Iterator[None]:
     try:
         yield
     except Exception as error:  # noqa: BLE001 - shown as Python shows it
-        from informers.support.extras import add_install_hint
+        from informers.support import add_install_hint
 
         add_install_hint(error)
         traceback = error.__traceback__

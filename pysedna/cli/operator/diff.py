@@ -89,7 +89,7 @@ def command(**values: Any) -> None:
     """
     import msgspec
 
-    from informers.errors import describe_exception
+    from informers.support import describe_exception
     from pysedna.controller.diff.dry_run import DryRun
     from pysedna.controller.diff.report import summarize
 

@@ -7,10 +7,8 @@ import threading
 from collections.abc import Sequence
 from contextlib import suppress
 
-from informers import GroupVersionKind, InformersError
+from informers import GroupVersionKind, InformersError, Json, kind_of
 from informers.kinds import CRD
-from informers.objects.models import kind_of
-from informers.objects.views import Json
 from pysedna.cli.operator.mismatches import mismatches
 from pysedna.controller import Manager, Watch
 from pysedna.controller.manager.own_crds import defines

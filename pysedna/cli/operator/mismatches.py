@@ -10,7 +10,7 @@ from typing import Annotated, Any, get_args, get_origin, get_type_hints
 
 import msgspec
 
-from informers.objects.views import Json
+from informers import Json
 
 _IN_EVERY_KIND = ("apiVersion", "api_version", "kind", "metadata")
 # Not checked: a CRD may omit the fields of our `Status`, and the other models may be newer than the CRD.

@@ -23,7 +23,7 @@ _FILES = {  # the files of the template, by their directory in the project
 @click.argument("name")
 def command(name: str) -> None:
     """Write a project with a controller, its tests and its manifests into the new directory NAME."""
-    from informers.support.extras import needs_extra
+    from informers.support import needs_extra
     from pysedna.cli.operator.manifests.options import check_name
 
     try:

@@ -263,7 +263,7 @@ def _restart_on_change(options: RunOptions, locations: Sequence[Path]) -> None:
     """Run the controllers until SIGTERM or Ctrl-C, and restart them when their code or data changes."""
     from multiprocessing import get_context
 
-    from informers.support.extras import needs_extra
+    from informers.support import needs_extra
 
     with needs_extra("localcluster", "--reload"):
         from watchfiles import Change, DefaultFilter, watch

@@ -53,7 +53,7 @@ def _pod_options(command: F) -> F:
 
 def _bytes(context: click.Context, option: click.Parameter, value: str | None) -> int | None:
     """Convert an option that takes a quantity of memory."""
-    from informers.objects.quantity import parse_quantity
+    from informers.objects import parse_quantity
 
     try:
         size = None if value is None else parse_quantity(value)
@@ -298,7 +298,7 @@ def _host_name() -> str:
 
 
 def _run_demo() -> int:
-    from informers.support.extras import needs_extra
+    from informers.support import needs_extra
 
     with needs_extra("demo", "the demo"):
         from rich.console import Console

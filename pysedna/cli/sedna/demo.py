@@ -30,7 +30,7 @@ def command(control_plane: ControlPlaneName, step_timeout: float) -> None:
     otherwise.
     """
     require_linux("the demo")
-    from informers.support.extras import needs_extra
+    from informers.support import needs_extra
 
     with needs_extra("demo", "the demo"):
         from rich.console import Console

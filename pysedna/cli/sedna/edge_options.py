@@ -98,7 +98,7 @@ class EdgeOptions:
             raise click.UsageError("use either --edge-certificate or --edge-secret")
         if self.edge_client_ca and not self.edge_certificate:
             raise click.UsageError("--edge-client-ca needs --edge-certificate and --edge-key")
-        from informers.support.extras import needs_extra
+        from informers.support import needs_extra
 
         with needs_extra("edge", "--edge"):  # before the manager waits for its cluster
             import pysedna.sedna.edge.layer

@@ -25,7 +25,7 @@ _HINT_SECONDS = 2.0  # for which the start may wait to find out whether a CRD is
 
 def _url(context: click.Context, option: click.Parameter, value: str | None) -> str | None:
     if value and not re.match(r"https?://[^/]", value):
-        from informers.redaction import redact_url
+        from informers.support import redact_url
 
         raise click.BadParameter(f"{redact_url(value)!r} is not an http:// or https:// URL.")
     return value
@@ -157,8 +157,7 @@ def command(
 
 def _warn_without_crds(manager: "Manager") -> None:
     """Log how to install the kinds of the controllers if one is missing. The manager itself waits until they exist."""
-    from informers import InformersError
-    from informers.errors import KindNotFoundError
+    from informers import InformersError, KindNotFoundError
 
     for controller in manager.controllers():
         try:

@@ -18,7 +18,7 @@ from pysedna.cli.common import Failure
 if TYPE_CHECKING:
     from importlib.metadata import EntryPoint
 
-    from informers.objects.views import Json
+    from informers import Json
     from pysedna.controller import Manager
     from pysedna.sedna.jobs import JobKind
 

@@ -18,7 +18,7 @@ def command(files: tuple[str, ...]) -> None:
     controllers. Each mistake is reported with its file, line and field. Other custom resources are not checked, and
     objects that a manifest refers to are not looked up.
     """
-    from informers.support.extras import needs_extra
+    from informers.support import needs_extra
 
     with needs_extra("localcluster", "validate"):
         from pysedna.sedna.validate import Validator

@@ -14,15 +14,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from informers import Client, ForbiddenError, InformersError, LabelSelector, Object
-from informers.objects.pod_problems import (
+from informers.objects import (
     CRASH_LOOP,
     container_statuses,
     describe_container,
     failure_message,
     find_problem,
     last_exit,
+    unix_time,
 )
-from informers.objects.timestamps import unix_time
 from pysedna.controller.children.readiness import Readiness
 from pysedna.controller.loop.attempt import Attempt
 

@@ -15,8 +15,7 @@ from typing import Any
 
 import msgspec
 
-from informers import Object
-from informers.objects.views import Json
+from informers import Json, Object
 from pysedna.controller.children import fields, marks
 from pysedna.controller.children.desired import Desired
 

@@ -7,10 +7,9 @@ from dataclasses import replace
 from functools import partial
 from itertools import chain
 
-from informers import ApiError, KindNotFoundError, Object
-from informers.objects.models import from_object, to_json
-from informers.objects.views import Json
-from informers.support.arguments import expect
+from informers import ApiError, Json, KindNotFoundError, Object, to_json
+from informers.objects import from_object
+from informers.support import expect
 from pysedna.controller.children import handover, jobs, marks, plan, retention, secrets
 from pysedna.controller.children.desired import Address, Desired, addresses, desired, references
 from pysedna.controller.children.marks import ChildId, Owner, Relation

@@ -10,8 +10,7 @@ from typing import Any
 
 import msgspec
 
-from informers import GroupVersionKind, Object, ObjectKey
-from informers.objects.views import Json
+from informers import GroupVersionKind, Json, Object, ObjectKey
 from pysedna.controller.children import jobs
 from pysedna.controller.children.marks import ChildId, Owner, without_marks
 from pysedna.controller.children.order import CRD

@@ -14,8 +14,8 @@ from typing import Any
 
 import msgspec
 
-from informers.objects.timestamps import unix_time
-from informers.objects.views import Json
+from informers import Json
+from informers.objects import unix_time
 
 Path = tuple[str, ...]  # members of FieldsV1, such as ("f:spec", "f:replicas")
 

@@ -13,9 +13,8 @@ from dataclasses import replace
 from functools import partial
 from itertools import count
 
-from informers import ApiError, LabelSelector, Object, ObjectKey
+from informers import ApiError, Json, LabelSelector, Object, ObjectKey
 from informers.kinds import POD
-from informers.objects.views import Json
 from pysedna.controller.children import plan
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.marks import HELD_FOR, REPLICAS

@@ -14,8 +14,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from informers import Object
-from informers.objects.views import Json
+from informers import Json, Object
 from pysedna.controller.children.marks import COMPLETED, Owner
 
 JOB = ("batch", "Job")

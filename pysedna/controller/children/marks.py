@@ -12,9 +12,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, NamedTuple
 
-from informers import Object, ObjectKey
-from informers.key import as_key
-from informers.objects.views import Json
+from informers import Json, Object, ObjectKey
+from informers.objects import as_key
 
 Adopt = bool | Literal["controlled"]
 

@@ -10,9 +10,8 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
-from informers import GroupVersionKind, Object, ObjectKey
-from informers.objects.built_in_kinds import TRAITS
-from informers.objects.models import kind_of
+from informers import GroupVersionKind, Object, ObjectKey, kind_of
+from informers.objects import TRAITS
 from pysedna.controller.children import marks
 from pysedna.controller.children.marks import Owner
 from pysedna.controller.children.order import CRD

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from informers import Event
-from informers.objects.models import ObjectLike, as_object, expect_field
+from informers import Event, ObjectLike
+from informers.objects import as_object, expect_field
 from pysedna.controller.children.marks import PAUSED
 
 

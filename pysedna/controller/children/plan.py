@@ -12,9 +12,8 @@ import re
 from dataclasses import dataclass, replace
 from typing import Literal
 
-from informers import AlreadyExistsError, ApiError, ForbiddenError, InvalidError, Object
-from informers.objects.quantity import exact_quantity
-from informers.objects.views import Json
+from informers import AlreadyExistsError, ApiError, ForbiddenError, InvalidError, Json, Object
+from informers.objects import exact_quantity
 from pysedna.controller.children import changes, fields, jobs, marks
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.marks import Owner, Relation

@@ -11,8 +11,9 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from informers.objects.models import ObjectLike, as_mapping, expect_field
-from informers.support.arguments import checked
+from informers import ObjectLike
+from informers.objects import as_mapping, expect_field
+from informers.support import checked
 
 Fields = Mapping[str, Any]
 

@@ -10,9 +10,8 @@ from __future__ import annotations
 from decimal import Decimal
 from typing import Literal, NamedTuple
 
-from informers import LabelSelector, Object
-from informers.objects.quantity import exact_quantity
-from informers.objects.views import Json, JsonView
+from informers import Json, LabelSelector, Object
+from informers.objects import JsonView, exact_quantity
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.retention import DATA
 

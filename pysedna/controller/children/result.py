@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, TypeAlias, TypeVar, overload
 
-from informers import Object
-from informers.objects.models import ObjectLike, from_object, kind_of
-from informers.support.arguments import expect
+from informers import Object, ObjectLike, kind_of
+from informers.objects import from_object
+from informers.support import expect
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.readiness import Readiness, readiness
 from pysedna.controller.children.retries import FailedWrite

@@ -9,10 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from informers import Object
+from informers import Json, Object, kind_of
 from informers.kinds import SECRET
-from informers.objects.models import kind_of
-from informers.objects.views import Json
 from pysedna.controller.children import fields, marks, plan
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.marks import ChildId, Owner

@@ -18,14 +18,14 @@ from informers import (
     ApiError,
     ConflictError,
     ForbiddenError,
+    Json,
     NotFoundError,
     Object,
     ObjectKey,
+    RequestError,
     Resource,
     ScopeError,
 )
-from informers.errors import RequestError
-from informers.objects.views import Json
 from pysedna.controller.children import fights, marks, plan, secrets
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.marks import Adopt, ChildId, Owner, Relation

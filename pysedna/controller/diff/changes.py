@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from typing import Any, Literal
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.controller.children import marks
 from pysedna.controller.children.jobs import JOB
 from pysedna.controller.children.marks import ChildId

@@ -11,10 +11,18 @@ from urllib.parse import unquote
 
 import msgspec
 
-from informers import ApiError, ConflictError, KindNotFoundError, NotFoundError, Object, ResourceInfo, WatchStream
-from informers.objects.views import Json
-from informers.rest.decoder import ObjectDecoder
-from informers.rest.request import Backend, Command, CommandResult, Request, yaml_safe
+from informers import (
+    ApiError,
+    CommandResult,
+    ConflictError,
+    Json,
+    KindNotFoundError,
+    NotFoundError,
+    Object,
+    ResourceInfo,
+    WatchStream,
+)
+from informers.rest import Backend, Command, ObjectDecoder, Request, yaml_safe
 from pysedna.controller.children import fields
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.diff.recording import NEW_VERSION, Entry, Recording, applied

@@ -5,8 +5,7 @@ from __future__ import annotations
 import enum
 from collections.abc import Iterator
 
-from informers import Object
-from informers.objects.views import Json
+from informers import Json, Object
 from pysedna.controller.children.jobs import JOB
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.replacement import Replacement, replacement

@@ -9,7 +9,7 @@ import inspect
 import sys
 from typing import Any
 
-from informers.rest.client import wrap_new_clients
+from informers.rest import wrap_new_clients
 from pysedna.controller.diff.dry_run import DryRun
 
 WITHOUT_FLAG = "without --allow-side-effects"

@@ -9,9 +9,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
-from informers import FieldSelector, LabelSelector, Object, ResourceInfo
-from informers.objects.views import Json
-from informers.rest.request import Request
+from informers import FieldSelector, Json, LabelSelector, Object, ResourceInfo
+from informers.rest import Request
 from pysedna.controller.children import fields
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.order import CRD, defined_kind

@@ -12,7 +12,7 @@ from functools import partial
 from typing import Any, NoReturn
 
 from informers import ApiError, InformersError, Object, ResourceInfo
-from informers.errors import describe_exception
+from informers.support import describe_exception
 from pysedna.controller.children import marks
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.marks import ChildId

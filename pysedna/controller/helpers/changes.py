@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from informers import Object
-from informers.objects.unknown_fields import match_items
-from informers.objects.views import Json
+from informers import Json, Object
+from informers.objects import match_items
 
 _KEYS = ("type", "name", "id")  # the usual keys of lists in a status
 

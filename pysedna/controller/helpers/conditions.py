@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, Literal
 
-from informers.objects.models import to_json
+from informers import to_json
 from informers.redaction import redact
-from informers.support.arguments import checked
+from informers.support import checked
 
 _MESSAGE_LIMIT = 32768  # characters, as in metav1.Condition
 

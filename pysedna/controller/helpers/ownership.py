@@ -11,9 +11,19 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any, Literal, TypeVar
 
-from informers import AlreadyExistsError, ConflictError, GroupVersionKind, NotFoundError, Object, ObjectKey, Resource
-from informers.objects.models import ModelT, ObjectLike, as_mapping, as_object, expect_field, from_object, to_json
-from informers.support.arguments import checked, expect
+from informers import (
+    AlreadyExistsError,
+    ConflictError,
+    GroupVersionKind,
+    NotFoundError,
+    Object,
+    ObjectKey,
+    ObjectLike,
+    Resource,
+    to_json,
+)
+from informers.objects import ModelT, as_mapping, as_object, expect_field, from_object
+from informers.support import checked, expect
 from pysedna.controller.errors import OwnershipConflict
 from pysedna.controller.loop.caches import CacheMiss, get_live
 from pysedna.controller.loop.guarded_backend import GuardedBackend

@@ -11,8 +11,8 @@ from functools import wraps
 from types import FrameType
 from typing import Any, Generic, ParamSpec, TypeVar, overload
 
-from informers import Client, KeyLike, Resource, Timeout
-from informers.objects.models import Kind, ModelT
+from informers import Client, KeyLike, Kind, Resource, Timeout
+from informers.objects import ModelT
 
 P = ParamSpec("P")
 T = TypeVar("T")

@@ -23,10 +23,9 @@ from informers import (
     ScopeError,
     SharedInformer,
 )
-from informers.cache.failure import FailureKind
-from informers.objects.names import as_namespace
-from informers.objects.selectors import Labels
-from informers.rest.request import check_key
+from informers.cache import FailureKind
+from informers.objects import Labels, as_namespace
+from informers.rest import check_key
 from pysedna.controller.loop.seen_secrets import SeenSecrets
 from pysedna.controller.loop.watches import CacheOptions
 

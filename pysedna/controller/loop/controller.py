@@ -29,20 +29,19 @@ from informers import (
     GroupVersionKind,
     InformersError,
     InformerStopped,
+    KeyLike,
     ObjectKey,
     Reason,
     Registration,
     SharedInformer,
     Timeout,
+    kind_of,
 )
-from informers.cache.shared_informer import on_unsynced_read
-from informers.errors import describe_exception
-from informers.key import KeyLike, as_key
-from informers.objects.models import kind_of
+from informers.cache import on_unsynced_read
+from informers.objects import as_key
 from informers.record import EventRecorder
 from informers.redaction import redact, redact_record
-from informers.support.arguments import checked
-from informers.support.tracing import configured_tracer
+from informers.support import checked, configured_tracer, describe_exception
 from leaderelection import NotLeading, bucket_of
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
 from pysedna.controller.loop.attempt import Attempt, Gate, ReconcileLog

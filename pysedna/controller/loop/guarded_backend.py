@@ -10,10 +10,9 @@ from typing import Any, Protocol
 
 import msgspec
 
-from informers import GroupVersionKind, Object, ObjectKey, ResourceInfo, WatchEvent, WatchStream
-from informers.objects.source import FieldCache
-from informers.rest.decoder import ObjectDecoder
-from informers.rest.request import Backend, Command, CommandResult, Request
+from informers import CommandResult, GroupVersionKind, Object, ObjectKey, ResourceInfo, WatchEvent, WatchStream
+from informers.objects import FieldCache
+from informers.rest import Backend, Command, ObjectDecoder, Request
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.loop.caches import CachedReader
 

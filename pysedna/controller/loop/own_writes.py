@@ -14,7 +14,7 @@ from contextlib import suppress
 from functools import partial
 
 from informers import InformerStopped, Object, ObjectKey, SharedInformer, Timeout
-from informers.objects.resource_version import is_number
+from informers.objects import is_numeric_version
 from pysedna.controller.loop.caches import Cache
 from workqueue.fork import after_fork
 
@@ -99,7 +99,7 @@ def _wait_for(cache: Cache, target: ObjectKey, stored: Object | None, uid: str) 
         cached = cache.get(target) if informer.has_synced(target.namespace) else None
         gone = uid or (cached.uid if cached is not None else "")
         return _until(is_listed, partial(informer.wait_for_deletion, target, gone)) if gone else None
-    if not is_number(stored.resource_version):
+    if not is_numeric_version(stored.resource_version):
         return None  # such versions cannot be compared, so the wait might never end
     if informer.namespaces and target.namespace not in informer.namespaces:
         return None

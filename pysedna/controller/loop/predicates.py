@@ -10,10 +10,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
-from informers import Event, LabelSelector, Object, ObjectKey
-from informers.objects.models import Kind, ObjectLike, as_object, expect_field, kind_of
-from informers.objects.selectors import Labels, split_path
-from informers.support.arguments import checked
+from informers import Event, Kind, LabelSelector, Object, ObjectKey, ObjectLike, kind_of
+from informers.objects import Labels, as_object, expect_field, split_path
+from informers.support import checked
 
 Predicate = Callable[[Event], bool]
 

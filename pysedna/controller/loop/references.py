@@ -9,8 +9,8 @@ from typing import Any
 import msgspec
 
 from informers import Object, ObjectKey, SharedInformer
-from informers.objects.models import from_object
-from informers.support.arguments import checked, expect
+from informers.objects import from_object
+from informers.support import checked, expect
 
 Name = str | ObjectKey | None
 Names = Callable[[Any], Name | Iterable[Name]]

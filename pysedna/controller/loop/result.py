@@ -8,7 +8,7 @@ from __future__ import annotations
 import enum
 from dataclasses import dataclass
 
-from informers.support.arguments import checked
+from informers.support import checked
 from leaderelection import NotLeading
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
 from workqueue.clock import validate_delay

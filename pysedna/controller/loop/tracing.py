@@ -1,7 +1,8 @@
 """The OpenTelemetry span of a reconcile. Imported only when the program has configured a tracer provider.
 
 Each reconcile starts a trace, because the queue merges the events that led to it. The span is the current one during
-the reconcile, also in its coroutines, so requests (`informers.support.tracing`) and the user's own spans become its children.
+the reconcile, also in its coroutines, so requests (`informers.support.tracing`) and the user's own spans become its
+children.
 """
 
 import traceback
@@ -11,7 +12,7 @@ from opentelemetry.context import Context as TraceContext
 from opentelemetry.trace import Span, StatusCode, Tracer
 
 from informers import ObjectKey
-from informers.errors import describe_exception
+from informers.support import describe_exception
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.result import Ending, Result, decide
 

@@ -10,12 +10,9 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 from typing import Any, cast
 
-from informers import Event, EventType, FieldSelector, LabelSelector, Object, ObjectKey, Reason
-from informers.key import as_key
-from informers.objects.models import Kind, kind_of
-from informers.objects.names import Namespaces, as_namespaces
-from informers.objects.selectors import Fields, Labels
-from informers.support.arguments import checked, expect
+from informers import Event, EventType, FieldSelector, Kind, LabelSelector, Object, ObjectKey, Reason, kind_of
+from informers.objects import Fields, Labels, Namespaces, as_key, as_namespaces
+from informers.support import checked, expect
 from pysedna.controller.loop.predicates import Predicate
 from pysedna.controller.loop.references import NamedBy
 from workqueue.arguments import not_coroutine

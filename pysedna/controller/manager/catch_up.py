@@ -11,7 +11,7 @@ import threading
 from collections.abc import Callable, Iterable
 
 from informers import SharedInformer
-from informers.cache.wait_for_sync import LOG_INTERVAL, by_reason
+from informers.cache import LOG_INTERVAL, by_reason
 from pysedna.controller.errors import ControllerError
 from pysedna.controller.loop.controller import poll_until
 from pysedna.controller.manager.runnables import Runnable, runnable_name

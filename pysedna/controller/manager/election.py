@@ -15,14 +15,13 @@ import uuid
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Literal
 
 import leaderelection
 from informers import KeyLike
-from informers.key import as_key
+from informers.objects import as_key
 from informers.record import EventRecorder
-from informers.record.correlator import EventType
-from informers.support.arguments import checked
+from informers.support import checked
 from leaderelection import NotLeading
 from leaderelection.lock import check_lease_key
 from leaderelection.metrics import ElectorMetricsProvider
@@ -202,7 +201,7 @@ class Campaign:
             self._record(leadership, "Warning", f"lost the lease: {leadership.lost}")
         self._on_failure(LeadershipLost(f"{self.identity} lost the {self._lease}: {leadership.lost}; {now}"))
 
-    def _record(self, leadership: leaderelection.Leadership, type_: EventType, what: str) -> None:
+    def _record(self, leadership: leaderelection.Leadership, type_: Literal["Normal", "Warning"], what: str) -> None:
         key, uid = self._lease.key, leadership.token.lease_uid
         metadata = {"namespace": key.namespace, "name": key.name, "uid": uid}
         lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata}

@@ -22,7 +22,7 @@ from socketserver import ThreadingTCPServer
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
-from informers.support.arguments import checked
+from informers.support import checked
 from pysedna.controller.errors import AddressUnavailable
 from pysedna.controller.loop.metrics import CollectorRegistry, exposition
 from pysedna.serving.addresses import listen, parse_address

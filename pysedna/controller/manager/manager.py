@@ -17,14 +17,22 @@ from functools import lru_cache, partial
 from queue import Empty, SimpleQueue
 from typing import TYPE_CHECKING, Annotated, Any, TypedDict, TypeVar, Unpack, overload
 
-from informers import Client, Event, Object, ObjectKey, ReflectorConfig, SharedInformer, SharedInformerFactory
-from informers.cache.wait_for_sync import by_reason
-from informers.key import as_key
+from informers import (
+    Client,
+    Event,
+    Kind,
+    Object,
+    ObjectKey,
+    ReflectorConfig,
+    SharedInformer,
+    SharedInformerFactory,
+    kind_of,
+)
+from informers.cache import by_reason
 from informers.metrics import PrometheusEventMetrics, PrometheusInformerMetrics
-from informers.objects.models import Kind, kind_of
-from informers.objects.names import Namespaces, as_namespace, as_namespaces
+from informers.objects import Namespaces, as_key, as_namespace, as_namespaces
 from informers.record import EventBroadcaster, EventRecord, EventRecorder
-from informers.support.arguments import checked
+from informers.support import checked
 from leaderelection import NotLeading
 from leaderelection.metrics import PrometheusElectorMetrics
 from pysedna.controller.children.marks import Adopt

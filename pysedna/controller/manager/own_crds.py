@@ -7,9 +7,8 @@ them as foreign, and uninstalling the operator would delete them with all their 
 from collections.abc import Mapping
 from typing import Any
 
-from informers.kinds import CRD, GroupVersionKind
-from informers.objects.models import kind_of
-from informers.objects.views import Json
+from informers import GroupVersionKind, Json, kind_of
+from informers.kinds import CRD
 from pysedna.controller.manager.manager import Manager
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
 

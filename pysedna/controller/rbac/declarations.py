@@ -11,10 +11,9 @@ from dataclasses import dataclass
 from itertools import product
 from typing import Any
 
-from informers import FieldSelector, ObjectKey
-from informers.objects.models import KIND, Kind
-from informers.objects.names import Namespaces
-from informers.support.arguments import checked
+from informers import FieldSelector, Kind, ObjectKey
+from informers.objects import KIND_RULE, Namespaces
+from informers.support import checked
 from pysedna.controller.loop.watches import CacheOptions, Owns, Watch
 from pysedna.controller.rbac.permission import VERBS, Permission
 from pysedna.controller.rbac.resources import Resources
@@ -58,7 +57,7 @@ def declared_permit(
     target: Any, verbs: Sequence[str], namespace: str | None, subresource: str, names: Sequence[str]
 ) -> Permit | RolePermit:
     """Return the permit for the arguments of `Manager.permit`. `target` is a kind, a role or a binding."""
-    if verbs or subresource or names or KIND.accepts(target):
+    if verbs or subresource or names or KIND_RULE.accepts(target):
         return Permit(target, verbs, namespace, subresource, names)
     return role_permit(target, namespace)
 

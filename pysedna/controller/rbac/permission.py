@@ -8,11 +8,9 @@ from dataclasses import dataclass
 from itertools import product
 from typing import Any
 
-from informers import KeyLike
-from informers.key import as_key
-from informers.objects.names import check_namespace
-from informers.objects.views import Json
-from informers.support.arguments import checked
+from informers import Json, KeyLike
+from informers.objects import as_key, check_namespace
+from informers.support import checked
 
 VERBS = (
     *("get", "list", "watch", "create", "update", "patch", "delete", "deletecollection"),

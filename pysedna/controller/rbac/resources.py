@@ -5,10 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-from informers import GroupVersionKind, ResourceInfo
-from informers.objects.built_in_kinds import TRAITS, plural_of
-from informers.objects.models import Kind, ObjectLike, as_mapping, kind_of
-from informers.support.arguments import expect
+from informers import GroupVersionKind, Kind, ObjectLike, ResourceInfo, kind_of
+from informers.objects import TRAITS, as_mapping, plural_of
+from informers.support import expect
 
 Definition = ObjectLike | ResourceInfo
 

@@ -12,9 +12,8 @@ from dataclasses import dataclass, replace
 from itertools import product
 from typing import Any
 
-from informers.objects.models import to_json
-from informers.objects.views import Json
-from informers.support.arguments import expect
+from informers import Json, to_json
+from informers.support import expect
 from pysedna.controller.rbac.permission import RBAC_GROUP, Permission
 from pysedna.controller.rbac.resources import Resources
 

@@ -13,8 +13,7 @@ from collections.abc import Callable, Container, Sequence
 
 from cachetools import TTLCache
 
-from informers import Event, EventType, Object, ObjectKey, Reason
-from informers.objects.views import Json
+from informers import Event, EventType, Json, Object, ObjectKey, Reason
 from pysedna.controller.children import marks, propagation
 from pysedna.controller.children.pause import pause_changed
 from pysedna.controller.children.propagation import FOREGROUND, ORPHAN, Policy

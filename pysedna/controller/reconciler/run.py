@@ -8,9 +8,17 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from informers import AlreadyExistsError, Client, ConflictError, ForbiddenError, InformersError, Object, Resource
-from informers.errors import RequestError, describe_exception
-from informers.support.arguments import expect
+from informers import (
+    AlreadyExistsError,
+    Client,
+    ConflictError,
+    ForbiddenError,
+    InformersError,
+    Object,
+    RequestError,
+    Resource,
+)
+from informers.support import describe_exception, expect
 from leaderelection import NotLeading
 from pysedna.controller.children import causes
 from pysedna.controller.children.child_set import ChildSet

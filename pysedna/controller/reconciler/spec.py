@@ -9,9 +9,8 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
 
-from informers import Object, ObjectKey
-from informers.objects.models import Kind, kind_of
-from informers.support.arguments import expect
+from informers import Kind, Object, ObjectKey, kind_of
+from informers.support import expect
 from pysedna.controller.children import causes
 from pysedna.controller.children.jobs import JOB
 from pysedna.controller.children.marks import Adopt, finalizer_of

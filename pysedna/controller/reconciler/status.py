@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.controller.children.marks import PAUSED, ChildId, name_some
 from pysedna.controller.children.readiness import Readiness
 

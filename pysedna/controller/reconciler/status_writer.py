@@ -11,10 +11,8 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from informers import Client, ConflictError, InvalidError, NotFoundError, Object, Resource
-from informers.errors import RequestError
-from informers.objects.timestamps import rfc3339
-from informers.objects.views import Json
+from informers import Client, ConflictError, InvalidError, Json, NotFoundError, Object, RequestError, Resource
+from informers.objects import rfc3339
 from pysedna.controller.errors import TerminalError
 from pysedna.controller.helpers.changes import content_of, merge_patch, rebase, with_changes
 from pysedna.controller.loop.caches import get_live

@@ -5,9 +5,8 @@ from __future__ import annotations
 import inspect
 from typing import Any
 
-from informers import MalformedObjectError, Object
-from informers.objects.models import Kind, from_object, kind_of, to_json
-from informers.objects.views import Json
+from informers import Json, Kind, MalformedObjectError, Object, kind_of, to_json
+from informers.objects import from_object
 from pysedna.controller.children import marks
 from pysedna.controller.children.order import is_custom_group
 from pysedna.controller.custom_resource import CustomResource, Status

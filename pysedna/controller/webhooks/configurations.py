@@ -5,9 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from informers.kinds import GroupVersionKind
-from informers.objects.models import kind_of
-from informers.objects.views import Json
+from informers import GroupVersionKind, Json, kind_of
 from pysedna.controller.children.order import is_custom_group
 from pysedna.controller.webhooks.webhook import Webhook
 

@@ -13,10 +13,9 @@ from typing import Any
 
 import msgspec
 
-from informers.errors import MalformedObjectError
-from informers.objects.models import from_object, kind_of, to_json
-from informers.objects.views import Json
-from informers.support.arguments import checked
+from informers import Json, MalformedObjectError, kind_of, to_json
+from informers.objects import from_object
+from informers.support import checked
 from pysedna.controller.webhooks.configurations import with_path
 from pysedna.controller.webhooks.partial import convert_partial
 from pysedna.crds.definition import without_descriptions

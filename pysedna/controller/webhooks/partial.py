@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.crds.definition import without_descriptions
 
 _HEADER = ("apiVersion", "kind", "metadata")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Generic, Literal, NamedTuple, TypeVar
 
-from informers.support.arguments import checked
+from informers.support import checked
 from pysedna.controller.loop.runtime import Lifespan, Values, value_of
 
 T = TypeVar("T")

@@ -6,8 +6,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, get_args
 
-from informers.objects.models import Kind, kind_of
-from informers.support.arguments import checked
+from informers import Kind, kind_of
+from informers.support import checked
 from pysedna.controller.webhooks.request import AdmissionRequest, Operation
 
 FailurePolicy = Literal["Fail", "Ignore"]

@@ -13,7 +13,7 @@ from typing import Annotated, Any, Literal, TypeAlias
 import msgspec
 from msgspec import Meta
 
-from informers.kinds import GroupVersionKind
+from informers import GroupVersionKind
 from pysedna.sedna.api import pod_template
 
 GROUP = "sedna.io"

@@ -5,7 +5,7 @@
 `run` is the main function. It needs the `demo` extra (rich, numpy and the embedded cluster).
 """
 
-from informers.support.extras import needs_extra
+from informers.support import needs_extra
 
 with needs_extra("demo", "the demo"):
     from pysedna.sedna.demo.errors import StepFailed

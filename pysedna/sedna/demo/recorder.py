@@ -10,8 +10,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
-from informers import Client, InformersError, Object, Resource, WatchStream
-from informers.errors import GoneError
+from informers import Client, GoneError, InformersError, Object, Resource, WatchStream
 from pysedna.sedna.demo.errors import StepFailed
 from pysedna.sedna.demo.history import History, phase
 

@@ -15,8 +15,7 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
-from informers import ObjectKey
-from informers.errors import NotFoundError
+from informers import NotFoundError, ObjectKey
 from informers.kinds import SECRET
 from pysedna.controller import Manager
 

@@ -13,8 +13,7 @@ EdgeError
 
 from __future__ import annotations
 
-from informers import InformersError
-from informers.errors import ApiError
+from informers import ApiError, InformersError
 
 
 class EdgeError(Exception):

@@ -13,8 +13,7 @@ import re
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
-from informers.redaction import redact_url
-from informers.support.arguments import checked
+from informers.support import checked, redact_url
 
 SYSTEM_DIRECTORIES = (
     *("/bin", "/boot", "/dev", "/efi", "/etc", "/home", "/lib", "/lib32", "/lib64", "/libx32"),

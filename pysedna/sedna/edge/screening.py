@@ -15,7 +15,7 @@ import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Protocol
 
-from informers.redaction import redact_url
+from informers.support import redact_url
 from pysedna.sedna.api.common import GROUP
 from pysedna.sedna.edge.errors import BadReport
 from pysedna.sedna.edge.model_metrics import is_number, metric_name

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from informers.objects.timestamps import unix_time
+from informers.objects import unix_time
 from pysedna.sedna.jobs.reconcile.conditions import PAUSE
 from pysedna.sedna.status.refusals import shared_causes
 from pysedna.sedna.status.snapshot import ENDED, TERMINATING, Condition, Finding, Job, Node, Worker

@@ -7,10 +7,18 @@ import time
 from collections.abc import Sequence
 from urllib.parse import urlsplit
 
-from informers import Client, InformersError, NotFoundError, Object, ObjectKey
-from informers.errors import ForbiddenError, KindNotFoundError
-from informers.kinds import POD, GroupVersionKind
-from informers.objects.timestamps import rfc3339, unix_time
+from informers import (
+    Client,
+    ForbiddenError,
+    GroupVersionKind,
+    InformersError,
+    KindNotFoundError,
+    NotFoundError,
+    Object,
+    ObjectKey,
+)
+from informers.kinds import POD
+from informers.objects import rfc3339, unix_time
 from pysedna.sedna.api import KINDS
 from pysedna.sedna.api.common import CATEGORY, DATASET, GROUP, MODEL
 from pysedna.sedna.jobs.children import labels

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from informers.objects.timestamps import rfc3339, unix_time
+from informers.objects import rfc3339, unix_time
 from pysedna.sedna.edge.claims import NOT_SENT
 from pysedna.sedna.jobs.dataset import NO_SAMPLES
 from pysedna.sedna.status.causes import causes, lost_node

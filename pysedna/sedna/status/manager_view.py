@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 from msgspec.structs import replace
 
 from informers import Client, InformersError, InformerStatus, Object, SharedInformerFactory, SyncError
-from informers.objects.timestamps import rfc3339
+from informers.objects import rfc3339
 from pysedna.controller import EventRecord, Manager
 from pysedna.sedna.api.common import DATASET
 from pysedna.sedna.edge.claims import NodeStatus

@@ -14,8 +14,7 @@ import msgspec
 from msgspec.structs import replace
 
 from informers import Object
-from informers.objects.pod_problems import CRASH_LOOP, container_statuses, failure_message
-from informers.objects.timestamps import rfc3339, unix_time
+from informers.objects import CRASH_LOOP, container_statuses, failure_message, rfc3339, unix_time
 from informers.redaction import redact
 from pysedna.controller import is_paused
 from pysedna.sedna.api.learning import TrainTrigger

@@ -11,7 +11,7 @@ import math
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from informers.objects.timestamps import rfc3339, unix_time
+from informers.objects import rfc3339, unix_time
 from pysedna.sedna.api import KINDS
 from pysedna.sedna.edge import stages
 from pysedna.sedna.jobs.dataset import NO_SAMPLES

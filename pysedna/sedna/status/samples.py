@@ -9,7 +9,7 @@ from collections import deque
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from informers.objects.timestamps import rfc3339
+from informers.objects import rfc3339
 from pysedna.controller import ControllerStatus
 from pysedna.sedna.edge.claims import NodeStatus
 from pysedna.sedna.status.observe import clean

@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Sequence
 from textwrap import wrap
 
-from informers.objects.timestamps import unix_time
+from informers.objects import unix_time
 from pysedna.sedna.status.snapshot import Finding, Snapshot
 
 LISTED = 10  # jobs per finding

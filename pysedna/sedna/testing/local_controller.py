@@ -17,7 +17,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Self
 
-from informers.support.extras import needs_extra
+from informers.support import needs_extra
 from pysedna.sedna.edge import Key
 from pysedna.sedna.edge.frames import Report
 from pysedna.sedna.testing.learning_jobs import LocalControllerCrashed

@@ -10,9 +10,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from informers.errors import ApiError, BadRequestError, MethodNotAllowedError, UnsupportedMediaTypeError
-from informers.key import ObjectKey
-from informers.objects.views import Json
+from informers import ApiError, BadRequestError, Json, MethodNotAllowedError, ObjectKey, UnsupportedMediaTypeError
 from pysedna.serving.json_size import check_decoded_size
 from pysedna.testing.apiserver import documents
 from pysedna.testing.apiserver.registry import patches, protobuf, reviews, scale

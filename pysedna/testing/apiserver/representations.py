@@ -8,8 +8,7 @@ from typing import Literal
 
 import msgspec
 
-from informers.errors import BadRequestError, NotAcceptableError
-from informers.objects.views import Json
+from informers import BadRequestError, Json, NotAcceptableError
 from pysedna.testing.apiserver.registry import tables
 from pysedna.testing.apiserver.registry.kinds import Kind
 from pysedna.testing.apiserver.store import Listing, Stored

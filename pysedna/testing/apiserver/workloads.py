@@ -16,8 +16,7 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import islice
 from typing import Literal, NamedTuple
 
-from informers import Client, LabelSelector, ObjectKey
-from informers.objects.views import Json
+from informers import Client, Json, LabelSelector, ObjectKey
 
 BROKEN = "cannot-start"
 """With this text in a container, a pod fails. In a node selector or an affinity, it is not scheduled."""

@@ -1,6 +1,6 @@
 """The embedded cluster: an API server with controllers in this process. See docs/howto/localcluster.md."""
 
-from informers.support.extras import needs_extra
+from informers.support import needs_extra
 from pysedna.testing.cluster.errors import (
     ClusterNotRunningError,
     DirectoryError,

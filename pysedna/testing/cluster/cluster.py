@@ -17,9 +17,9 @@ from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal
 
-from informers import BackoffConfig, Client, ReflectorConfig
-from informers.objects.models import ObjectLike, as_mapping
-from informers.support.arguments import checked
+from informers import BackoffConfig, Client, ObjectLike, ReflectorConfig
+from informers.objects import as_mapping
+from informers.support import checked
 from pysedna.testing.apiserver.registry.kinds import built_in
 from pysedna.testing.apiserver.store.naming import metadata_problems
 from pysedna.testing.cluster.errors import ClusterNotRunningError, StartError

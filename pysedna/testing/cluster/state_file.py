@@ -15,8 +15,8 @@ from typing import NoReturn
 
 import msgspec
 
-from informers.objects.views import Json
-from informers.support.private_files import trusted_path
+from informers import Json
+from informers.support import trusted_path
 from pysedna.testing.apiserver.store import Event
 from pysedna.testing.cluster.errors import StateFileError
 

@@ -7,8 +7,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from informers import ObjectKey
-from informers.errors import AlreadyExistsError, NotFoundError
+from informers import AlreadyExistsError, NotFoundError, ObjectKey
 from pysedna.controller import Context, Manager
 
 _DRIVER = "simulate.pysedna.io"

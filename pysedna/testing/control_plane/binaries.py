@@ -11,7 +11,7 @@ import os
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from informers.support.private_files import trusted_path
+from informers.support import trusted_path
 from pysedna.testing.control_plane.errors import BinariesMissingError
 from pysedna.testing.control_plane.settings import ASSETS, PROGRAMS, Settings, variable
 

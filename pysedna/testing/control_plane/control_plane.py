@@ -10,10 +10,8 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from types import TracebackType
 
-from informers.objects.models import ObjectLike
-from informers.rest.client import Client
-from informers.support.arguments import checked
-from informers.support.private_files import make_trusted_directory
+from informers import Client, ObjectLike
+from informers.support import checked, make_trusted_directory
 from pysedna.testing.control_plane.binaries import find_binaries
 from pysedna.testing.control_plane.errors import BinariesMissingError, ExternalClusterError, ServerNotRunningError
 from pysedna.testing.control_plane.install import install_crds

@@ -10,8 +10,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from informers import yaml
-from informers.errors import ConfigError
+from informers import ConfigError, yaml
 
 # The end of an EC private key (SEC 1, C.4): the curve P-256. The optional public key is left out.
 _P256 = bytes.fromhex("a00a06082a8648ce3d030107")

@@ -17,9 +17,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from informers.support.arguments import checked
-from informers.support.extras import needs_extra
-from informers.support.private_files import make_trusted_directory
+from informers.support import checked, make_trusted_directory, needs_extra
 from pysedna.testing.control_plane.binaries import ETCD_VERSION, KUBERNETES_VERSION, cache_directory, is_program
 from pysedna.testing.control_plane.errors import InstallError
 from pysedna.testing.control_plane.settings import ASSETS, Settings

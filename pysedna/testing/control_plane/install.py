@@ -9,12 +9,9 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from typing import Any
 
-from informers.errors import AlreadyExistsError, ApiError, ConflictError, NotFoundError
-from informers.key import ObjectKey
-from informers.objects.models import ObjectLike, as_mapping
-from informers.objects.object import Object
-from informers.rest.client import Client
-from informers.support.arguments import checked
+from informers import AlreadyExistsError, ApiError, Client, ConflictError, NotFoundError, Object, ObjectKey, ObjectLike
+from informers.objects import as_mapping
+from informers.support import checked
 from pysedna.testing.control_plane.errors import ServerStartError
 
 _POLL = 0.05

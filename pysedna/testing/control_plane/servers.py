@@ -11,7 +11,7 @@ from pathlib import Path
 
 import urllib3
 
-from informers.support.private_files import write_private
+from informers.support import write_private
 from pysedna.testing.control_plane import etcd
 from pysedna.testing.control_plane.credentials import admin_token_file, kubeconfig, signing_key
 from pysedna.testing.control_plane.errors import ServerNotRunningError, ServerStartError

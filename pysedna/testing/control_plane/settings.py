@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from informers.support.arguments import checked
+from informers.support import checked
 from pysedna.testing.control_plane.errors import SettingError
 
 PROGRAMS = ("etcd", "kube-apiserver", "kube-controller-manager")

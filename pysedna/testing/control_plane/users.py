@@ -14,10 +14,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from informers.errors import NotFoundError
-from informers.key import ObjectKey
-from informers.rest.client import Client
-from informers.support.private_files import write_private
+from informers import Client, NotFoundError, ObjectKey
+from informers.support import write_private
 from pysedna.testing.control_plane.credentials import for_user
 from pysedna.testing.control_plane.install import wait_until
 

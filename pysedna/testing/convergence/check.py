@@ -11,10 +11,8 @@ from datetime import timedelta
 from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING, Any
 
-from informers import KindNotFoundError
-from informers.objects.models import Kind, ObjectLike, kind_of, to_json
-from informers.support.arguments import checked
-from informers.support.extras import needs_extra
+from informers import Kind, KindNotFoundError, ObjectLike, kind_of, to_json
+from informers.support import checked, needs_extra
 from pysedna.controller import Manager
 from pysedna.controller.loop.runtime import Values
 from pysedna.testing.convergence import outside
@@ -23,7 +21,7 @@ from pysedna.testing.convergence.scenario import FAULTS, Fault, Scenario, Step
 from workqueue.clock import validate_seconds
 
 if TYPE_CHECKING:
-    from informers.objects.views import Json
+    from informers import Json
     from pysedna.testing.convergence.search import Reference, Search
 
 _CHECKS = ("edit", "exception", "rollback", "stale-config", "unreached")

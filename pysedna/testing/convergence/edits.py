@@ -12,7 +12,7 @@ from collections import deque
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.testing.apiserver.registry.schema import INT_OR_STRING, PRESERVE, StructuralSchema
 
 ABSENT: Any = ...

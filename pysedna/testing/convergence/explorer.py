@@ -11,9 +11,8 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from informers import BadRequestError, InvalidError, KindNotFoundError, NotFoundError, ObjectKey, Resource
-from informers.errors import describe_exception
-from informers.objects.views import Json
+from informers import BadRequestError, InvalidError, Json, KindNotFoundError, NotFoundError, ObjectKey, Resource
+from informers.support import describe_exception
 from pysedna.controller import TemporaryError, TerminalError
 from pysedna.testing.apiserver.workloads import BROKEN
 from pysedna.testing.convergence import edits, history, states

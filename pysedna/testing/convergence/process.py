@@ -16,8 +16,7 @@ from types import CodeType
 from typing import Any, cast
 
 from informers import Client, ExpiredError, ObjectKey, WatchEvent, WatchStream
-from informers.rest.decoder import ObjectDecoder
-from informers.rest.request import Backend, Request
+from informers.rest import Backend, ObjectDecoder, Request
 from pysedna.controller import Controller, Manager
 from pysedna.controller.loop.async_client import awaiting_stack
 from pysedna.controller.loop.controller import stepping, tick

@@ -8,12 +8,11 @@ from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import TYPE_CHECKING, NamedTuple
 
-from informers.objects.models import ObjectLike
+from informers import ObjectLike
 from pysedna.testing.permissions import AccessLog
 
 if TYPE_CHECKING:
-    from informers.objects.models import Kind
-    from informers.objects.views import Json
+    from informers import Json, Kind
     from pysedna.controller import Manager
     from pysedna.controller.loop.runtime import Values
     from pysedna.testing.convergence.states import State

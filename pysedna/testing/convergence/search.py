@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterator, Sequence
 from fnmatch import fnmatchcase
 from typing import Any
 
-from informers.errors import describe_exception
+from informers.support import describe_exception
 from pysedna.testing.convergence import history, states
 from pysedna.testing.convergence.coverage import Coverage
 from pysedna.testing.convergence.judge import Problem, problem_of, report

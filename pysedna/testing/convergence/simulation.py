@@ -19,15 +19,16 @@ import time_machine
 from informers import (
     ApiError,
     ConflictError,
+    InformersError,
     InvalidError,
     NotFoundError,
     ObjectKey,
     RequestTimeout,
     ServiceUnavailableError,
+    kind_of,
 )
-from informers.errors import InformersError, describe_exception
-from informers.objects.models import kind_of
-from informers.rest.request import Request
+from informers.rest import Request
+from informers.support import describe_exception
 from pysedna.controller import Cancelled, Controller, CustomResource, Manager, TemporaryError, TerminalError, crd
 from pysedna.controller.children.marks import OWNER_UID
 from pysedna.controller.loop.request_pool import Task, one_by_one

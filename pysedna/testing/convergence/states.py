@@ -15,7 +15,7 @@ from operator import getitem
 from typing import Any
 from unittest.mock import ANY
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.controller.children.marks import DIGEST, PARTS
 from pysedna.controller.reconciler.status import CHILDREN_LEFT
 

@@ -5,8 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from informers import Object
-from informers.objects.models import kind_of
+from informers import Object, kind_of
 from pysedna.controller import Owns, readiness
 from pysedna.controller.children.retention import Retention, Stored
 from pysedna.controller.reconciler.reconciler import ObjectReconciler

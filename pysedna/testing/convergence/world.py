@@ -10,10 +10,9 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 
-from informers import ApiError, ObjectKey
+from informers import ApiError, Json, ObjectKey
 from informers.kinds import JOB, NAMESPACE, POD
-from informers.objects.timestamps import rfc3339
-from informers.objects.views import Json
+from informers.objects import rfc3339
 from pysedna.controller import Controller
 from pysedna.controller.children.marks import OWNER_UID
 from pysedna.testing.apiserver import workloads

@@ -15,19 +15,23 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from informers.errors import (
+from informers import (
     ApiError,
     ClientClosed,
+    CommandResult,
+    Json,
     KindNotFoundError,
     MethodNotAllowedError,
+    ObjectKey,
+    ResourceInfo,
+    WatchEvent,
+    WatchStream,
 )
-from informers.key import ObjectKey
-from informers.list_watch import Outage, WatchEvent, WatchListSupport, WatchStream
-from informers.objects.views import Json
-from informers.redaction import is_secret_path, redact, redact_secret_message, redact_status
-from informers.rest.decoder import Malformed, ObjectDecoder
-from informers.rest.request import Command, CommandResult, Request, ResourceInfo
-from informers.transport.connection import Cancellation
+from informers.cache import Outage, WatchListSupport
+from informers.redaction import redact
+from informers.rest import Command, Malformed, ObjectDecoder, Request
+from informers.support import is_secret_path, redact_secret_message, redact_status
+from informers.transport import Cancellation
 from pysedna.testing.apiserver.builtin.defaults import set_server_fields
 from pysedna.testing.apiserver.endpoints import ApiRequest, ApiResponse, Endpoints, Target, select_container
 from pysedna.testing.apiserver.registry.backend import SUFFIX_ALPHABET, Registry, WriteOptions

@@ -8,16 +8,9 @@ from typing import Any
 
 import msgspec
 
-from informers import KeyLike
-from informers.key import ObjectKey, as_key
-from informers.objects.built_in_kinds import plural_of
-from informers.objects.models import KIND, Kind, ObjectLike, as_mapping, as_object, kind_of
-from informers.objects.object import Object
-from informers.objects.source import FieldCache, ObjectSource
-from informers.objects.views import Json
-from informers.rest.client import Client
-from informers.rest.request import CommandResult
-from informers.support.arguments import checked
+from informers import Client, CommandResult, Json, KeyLike, Kind, Object, ObjectKey, ObjectLike, kind_of
+from informers.objects import KIND_RULE, FieldCache, ObjectSource, as_key, as_mapping, as_object, plural_of
+from informers.support import checked
 from pysedna.testing.apiserver.builtin.kinds import BUILT_IN
 from pysedna.testing.apiserver.registry import crd
 from pysedna.testing.apiserver.registry.managed_fields import with_managers
@@ -160,7 +153,7 @@ def backend_of(client: FakeClient) -> FakeBackend:
 
 def _served(kind: Any) -> tuple[str, str] | Mapping[str, Any]:
     """Return an item of ``kinds`` as a pair, or as the fields of a CustomResourceDefinition."""
-    return kind_of(kind) if KIND.accepts(kind) else as_mapping(kind)
+    return kind_of(kind) if KIND_RULE.accepts(kind) else as_mapping(kind)
 
 
 def _kind_of(obj: Mapping[str, Any]) -> tuple[str, str]:

@@ -7,11 +7,9 @@ from typing import NoReturn, cast
 
 import click
 
-from informers import Client, ObjectKey
-from informers.list_watch import Outage, WatchListSupport
-from informers.objects.models import Kind, kind_of
-from informers.objects.views import Json
-from informers.rest.request import Backend
+from informers import Client, Json, Kind, ObjectKey, kind_of
+from informers.cache import Outage, WatchListSupport
+from informers.rest import Backend
 from pysedna.cli.common import Failure
 from pysedna.cli.operator.controller_module import ControllerModule
 from pysedna.cli.operator.hints import crd_line, field_hints

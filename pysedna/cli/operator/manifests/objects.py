@@ -11,9 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import PurePosixPath
 
-from informers import ObjectKey, YAMLError, yaml
-from informers.objects.models import kind_of
-from informers.objects.views import Json
+from informers import Json, ObjectKey, YAMLError, kind_of, yaml
 from pysedna.cli.operator.manifests import reconcilers
 from pysedna.cli.operator.manifests.options import OPTIONS_FILE, Options
 from pysedna.controller import Conversion, Permission, Webhook, rbac_manifests

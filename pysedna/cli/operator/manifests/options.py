@@ -5,7 +5,7 @@ import re
 import msgspec
 
 from informers import yaml
-from informers.objects.names import check_namespace
+from informers.objects import check_namespace
 from pysedna.cli.manager_options import SUBDOMAIN
 
 OPTIONS_FILE = "options.yaml"

@@ -38,7 +38,7 @@ def command(
     Each CRD is a YAML or JSON file, whose other objects are ignored, `-` for standard input, or the name of a
     CustomResourceDefinition in the cluster, such as certificates.cert-manager.io.
     """
-    from informers.support.extras import needs_extra
+    from informers.support import needs_extra
 
     with needs_extra("codegen", "generating classes"):
         from pysedna.cli.operator.models.source import module_source

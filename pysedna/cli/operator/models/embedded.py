@@ -7,7 +7,7 @@ from typing import Any, Union, get_args, get_origin
 import msgspec
 from lightkube.models import batch_v1, core_v1, meta_v1
 
-from informers.objects.views import Json
+from informers import Json
 
 # Types with few and common field names are left out, because unrelated objects would match them.
 _CANDIDATES: tuple[type[msgspec.Struct], ...] = (

@@ -15,7 +15,7 @@ from itertools import chain, count
 
 import msgspec
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.cli.operator.models.embedded import built_in_class
 
 _OPEN = "x-kubernetes-preserve-unknown-fields"

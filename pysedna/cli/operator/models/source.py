@@ -6,8 +6,7 @@ from collections.abc import Mapping, Sequence
 
 import datamodel_code_generator as generator
 
-from informers import GroupVersionKind
-from informers.objects.views import Json
+from informers import GroupVersionKind, Json
 from pysedna.cli.operator.models.shapes import definitions, field_names
 
 _BASE = "pysedna.controller.CustomResource"

@@ -10,7 +10,7 @@ from __future__ import annotations
 import enum
 
 from informers import Object
-from informers.objects.pod_problems import container_statuses, disruption_of, find_problem
+from informers.objects import container_statuses, disruption_of, find_problem
 from pysedna.sedna.jobs.children.hub_downloads import download_problem
 from pysedna.sedna.jobs.children.problems import Problem
 

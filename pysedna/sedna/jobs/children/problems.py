@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from informers.errors import ApiError, BadRequestError, ForbiddenError, InvalidError
+from informers import ApiError, BadRequestError, ForbiddenError, InvalidError
 from pysedna.controller import FailedWrite, OwnershipConflict
 
 INVALID_SPEC = "InvalidSpec"

@@ -10,9 +10,9 @@ from dataclasses import dataclass, field, replace
 
 import msgspec
 
-from informers import Object
-from informers.kinds import SECRET, GroupVersionKind
-from informers.redaction import redact_url
+from informers import GroupVersionKind, Object
+from informers.kinds import SECRET
+from informers.support import redact_url
 from pysedna.sedna.api import Dataset, Model
 from pysedna.sedna.api.common import DATASET, MODEL
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths

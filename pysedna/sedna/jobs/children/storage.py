@@ -20,7 +20,7 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import SplitResult, quote, urlsplit
 
-from informers.redaction import redact_url
+from informers.support import redact_url
 from pysedna.sedna import hub
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs.children.environment import Variable, literal, secret_variable, variables

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal
 
-from informers.support.arguments import checked
+from informers.support import checked
 from pysedna.sedna.api import HorizontalPodAutoscaling
 
 

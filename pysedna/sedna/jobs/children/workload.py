@@ -11,7 +11,8 @@ from typing import Any, TypeAlias
 
 import msgspec
 
-from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, GroupVersionKind
+from informers import GroupVersionKind
+from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
 from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.checks import PortUser, check_ports
 from pysedna.sedna.jobs.children.deployments import autoscaler, check_autoscaling, deployment

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import PurePosixPath
 from typing import Any, TypeAlias
 
-from informers.redaction import redact_url
+from informers.support import redact_url
 from pysedna.sedna.api import Dataset, IncrementalLearningJobSpec, LifelongLearningJobSpec, Model
 from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.locations import check_location

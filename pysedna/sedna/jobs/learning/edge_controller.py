@@ -15,8 +15,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from informers import Client, Object, ObjectKey
-from informers.kinds import POD, SECRET, GroupVersionKind
+from informers import Client, GroupVersionKind, Object, ObjectKey
+from informers.kinds import POD, SECRET
 from pysedna.controller import Context, Controller, Manager, Result, rfc3339
 from pysedna.sedna.api import IncrementalLearningJobSpec
 from pysedna.sedna.api.common import DATASET, MODEL

@@ -14,8 +14,7 @@ import msgspec
 
 from informers import Object, ObjectKey
 from informers.kinds import POD
-from informers.objects.pod_problems import failure_message
-from informers.objects.timestamps import unix_time
+from informers.objects import failure_message, unix_time
 from pysedna.sedna.api import Dataset, IncrementalLearningJobSpec, Model, ModelStatus
 from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.claims import NOT_SENT

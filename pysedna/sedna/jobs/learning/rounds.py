@@ -30,7 +30,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from informers.objects.timestamps import unix_time
+from informers.objects import unix_time
 from pysedna.sedna.edge import stages
 from pysedna.sedna.edge.stages import Condition, base_models, data_of, newest, put, round_of, state
 from pysedna.sedna.jobs.children.pod_state import PodState

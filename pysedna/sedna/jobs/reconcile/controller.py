@@ -13,11 +13,10 @@ from dataclasses import replace
 from typing import Any, Generic, NamedTuple, TypeVar
 from weakref import WeakKeyDictionary
 
-from informers import Event, NotFoundError, Object, ObjectKey
-from informers.errors import ConflictError, InformersError
-from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, GroupVersionKind
-from informers.objects.timestamps import unix_time
-from informers.support.arguments import checked
+from informers import ConflictError, Event, GroupVersionKind, InformersError, NotFoundError, Object, ObjectKey
+from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
+from informers.objects import unix_time
+from informers.support import checked
 from pysedna.controller import Cancelled, Children, Context, Controller, FailedWrite, Manager, Owns, Result, rfc3339
 from pysedna.sedna.api import JobWorker
 from pysedna.sedna.api.common import MODEL, Base

@@ -6,8 +6,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
-from informers.kinds import GroupVersionKind
-from informers.support.arguments import checked
+from informers import GroupVersionKind
+from informers.support import checked
 from pysedna.sedna.api.common import API_VERSION, Base
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs.children.hub_downloads import HUB_IMAGE

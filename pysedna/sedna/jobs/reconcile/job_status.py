@@ -16,8 +16,7 @@ from typing import Any, Literal
 
 from informers import Object
 from informers.kinds import POD
-from informers.objects.pod_problems import failure_message
-from informers.objects.timestamps import unix_time
+from informers.objects import failure_message, unix_time
 from pysedna.sedna.edge.reports import is_round
 from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.job import Job, Limits, limits_of

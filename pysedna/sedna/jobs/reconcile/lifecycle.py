@@ -7,9 +7,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from informers import ObjectKey
-from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, GroupVersionKind
-from informers.objects.timestamps import unix_time
+from informers import GroupVersionKind, ObjectKey
+from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
+from informers.objects import unix_time
 from pysedna.sedna.jobs.children import deployments
 from pysedna.sedna.jobs.children.job import Job, limits_of
 from pysedna.sedna.jobs.children.pod_state import is_active

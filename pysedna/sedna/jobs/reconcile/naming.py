@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Container, Mapping
 from typing import Any, TypeAlias
 
-from informers import Object
-from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE, GroupVersionKind
+from informers import GroupVersionKind, Object
+from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
 from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.exclusive import lacks_room
 from pysedna.sedna.jobs.children.job import Job

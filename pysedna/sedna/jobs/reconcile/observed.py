@@ -9,8 +9,8 @@ from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass, field
 from typing import Any
 
-from informers import Object
-from informers.kinds import POD, GroupVersionKind
+from informers import GroupVersionKind, Object
+from informers.kinds import POD
 from pysedna.sedna.jobs.children import labels, problems
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import lingering_message, node_name

@@ -11,9 +11,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from informers import Object, ObjectKey
-from informers.errors import InvalidError
-from informers.kinds import SECRET, GroupVersionKind
+from informers import GroupVersionKind, InvalidError, Object, ObjectKey
+from informers.kinds import SECRET
 from pysedna.controller import Context, Controller, Manager, Result, Watch, named_by, rfc3339
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import resolve, storage_of

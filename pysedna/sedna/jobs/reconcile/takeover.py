@@ -16,8 +16,7 @@ from typing import Any
 
 from informers import Object
 from informers.kinds import DEPLOYMENT, POD
-from informers.objects.quantity import exact_quantity
-from informers.objects.timestamps import unix_time
+from informers.objects import exact_quantity, unix_time
 from pysedna.sedna.api import Model
 from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.job import Job

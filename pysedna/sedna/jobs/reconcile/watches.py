@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from informers import Object, ObjectKey
-from informers.kinds import POD, SECRET, GroupVersionKind
+from informers import GroupVersionKind, Object, ObjectKey
+from informers.kinds import POD, SECRET
 from pysedna.controller import Manager, Owns, Watch, named_by, negate, owned_by
 from pysedna.sedna.api.common import DATASET, MODEL
 from pysedna.sedna.jobs.children import labels

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.testing.apiserver import documents
 from pysedna.testing.apiserver.apply.fields import Fields, applied_fields, compare, difference
 from pysedna.testing.apiserver.apply.schema import Schema

@@ -13,7 +13,7 @@ from typing import Any
 
 import msgspec
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.testing.apiserver.apply.schema import FREE, Schema
 
 Path = tuple[str, ...]

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.testing.apiserver.apply.fields import Fields, check_value, union
 
 _MAX_UPDATERS = 10

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.testing.apiserver.apply.fields import ABSENT, SchemaError, element_of
 from pysedna.testing.apiserver.apply.schema import FREE, Schema
 

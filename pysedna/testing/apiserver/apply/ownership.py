@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.testing.apiserver.apply import client_side
 from pysedna.testing.apiserver.apply.fields import (
     FIELD,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Literal
 
-from informers.objects.views import Json
+from informers import Json
 
 Form = Literal["map", "list", "scalar"]
 

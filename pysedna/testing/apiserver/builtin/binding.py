@@ -1,8 +1,7 @@
 """Binds a pod to a node, like the subresource `pods/binding`."""
 
-from informers.errors import BadRequestError
-from informers.objects.timestamps import rfc3339
-from informers.objects.views import Json
+from informers import BadRequestError, Json
+from informers.objects import rfc3339
 from pysedna.testing.apiserver.store.failures import FieldError, conflict, invalid
 from pysedna.testing.apiserver.store.types import ResourceType, Stored
 

@@ -8,7 +8,7 @@ import base64
 from collections.abc import Callable
 from typing import Any
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.testing.apiserver.builtin.reading import empty
 from pysedna.testing.apiserver.builtin.types import type_of
 from pysedna.testing.apiserver.store.types import ResourceType

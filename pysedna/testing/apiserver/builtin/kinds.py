@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from informers.objects.built_in_kinds import TRAITS, plural_of
+from informers.objects import TRAITS, plural_of
 from pysedna.testing.apiserver.store.types import ResourceType
 
 

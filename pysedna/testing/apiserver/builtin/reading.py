@@ -14,9 +14,8 @@ from collections.abc import Callable
 from functools import cache
 from typing import Any, TypeAlias
 
-from informers.errors import BadRequestError
-from informers.objects.quantity import exact_quantity
-from informers.objects.views import Json
+from informers import BadRequestError, Json
+from informers.objects import exact_quantity
 from pysedna.testing.apiserver.builtin.types import fields, type_of
 from pysedna.testing.apiserver.store.failures import quote
 from pysedna.testing.apiserver.store.types import ResourceType

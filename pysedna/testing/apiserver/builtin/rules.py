@@ -5,7 +5,7 @@ The embedded cluster and `FakeClient` both use them, so they reject the same obj
 
 from __future__ import annotations
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.testing.apiserver.builtin.addresses import SERVICES, loopback_address
 from pysedna.testing.apiserver.builtin.defaults import set_job_selector, set_server_fields
 from pysedna.testing.apiserver.builtin.validation import spec_problems

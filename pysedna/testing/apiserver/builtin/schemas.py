@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import cache
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.testing.apiserver.apply.schema import ANY, FREE, SCALAR, Schema, custom_schema
 from pysedna.testing.apiserver.builtin.reading import empty
 from pysedna.testing.apiserver.builtin.types import Field, fields, is_atomic, type_of

@@ -6,9 +6,7 @@ Intentionally incomplete. Messages and field paths are those of a real API serve
 import re
 from collections.abc import Callable, Iterator
 
-from informers.errors import SelectorError
-from informers.objects.selectors import LabelSelector
-from informers.objects.views import Json
+from informers import Json, LabelSelector, SelectorError
 from pysedna.testing.apiserver.store.failures import FieldError, quote
 from pysedna.testing.apiserver.store.naming import BAD_LABEL, LABEL, label_problems
 from pysedna.testing.apiserver.store.types import ResourceType

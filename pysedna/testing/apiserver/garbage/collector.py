@@ -11,7 +11,7 @@ import threading
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from informers.errors import ConflictError, InformersError, KindNotFoundError, NotFoundError
+from informers import ConflictError, InformersError, KindNotFoundError, NotFoundError
 from pysedna.testing.apiserver.garbage import ownership_rules as rules
 from pysedna.testing.apiserver.garbage.object_graph import ObjectGraph, owner_uids
 from workqueue import Clock, ShutDown, WorkQueue

@@ -12,10 +12,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import NoReturn, Protocol
 
-from informers.errors import BadRequestError, ForbiddenError
-from informers.key import ObjectKey
-from informers.objects.timestamps import rfc3339
-from informers.objects.views import Json
+from informers import BadRequestError, ForbiddenError, Json, ObjectKey
+from informers.objects import rfc3339
 from pysedna.testing.apiserver.builtin.defaults import set_defaults
 from pysedna.testing.apiserver.builtin.reading import read
 from pysedna.testing.apiserver.builtin.rules import hooks

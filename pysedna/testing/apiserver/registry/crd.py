@@ -7,7 +7,7 @@ conversion webhooks, are refused instead of ignored.
 import re
 from collections.abc import Iterator
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.crds.patterns import syntax_error
 from pysedna.testing.apiserver.builtin.schemas import lazy_schema
 from pysedna.testing.apiserver.registry.jsonpath import JSONPath

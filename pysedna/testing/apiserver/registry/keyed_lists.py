@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.testing.apiserver.store import FieldError
 from pysedna.testing.apiserver.store.failures import quote
 

@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 
-from informers.objects.built_in_kinds import plural_of
-from informers.objects.views import Json
+from informers import Json
+from informers.objects import plural_of
 from pysedna.testing.apiserver.builtin.kinds import BUILT_IN, BuiltIn
 from pysedna.testing.apiserver.registry.jsonpath import JSONPath
 from pysedna.testing.apiserver.registry.schema import StructuralSchema

@@ -4,8 +4,7 @@ import logging
 from collections.abc import Collection
 from typing import Any
 
-from informers.errors import BadRequestError, ConflictError, InternalError
-from informers.objects.views import Json
+from informers import BadRequestError, ConflictError, InternalError, Json
 from pysedna.testing.apiserver.apply import client_side, ownership
 from pysedna.testing.apiserver.apply.fields import SchemaError
 from pysedna.testing.apiserver.apply.managers import ManagedFields, Managers, encode, read

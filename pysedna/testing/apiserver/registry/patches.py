@@ -11,9 +11,7 @@ import jsonpatch
 import jsonpointer
 import msgspec
 
-from informers import yaml
-from informers.errors import BadRequestError, InvalidError, UnsupportedMediaTypeError
-from informers.objects.views import Json
+from informers import BadRequestError, InvalidError, Json, UnsupportedMediaTypeError, yaml
 from pysedna.testing.apiserver import documents
 from pysedna.testing.apiserver.apply.schema import Schema
 from pysedna.testing.apiserver.registry.strategic_merge import strategic_merge

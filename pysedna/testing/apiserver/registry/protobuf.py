@@ -12,8 +12,8 @@ from collections.abc import Callable, Mapping
 from functools import cache
 from typing import Any
 
-from informers.objects.timestamps import format_micro_time, rfc3339
-from informers.objects.views import Json
+from informers import Json
+from informers.objects import format_micro_time, rfc3339
 from pysedna.testing.apiserver import documents
 from pysedna.testing.apiserver.builtin.types import Field, fields, type_of
 

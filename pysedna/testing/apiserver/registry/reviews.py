@@ -3,7 +3,7 @@
 The embedded cluster has no authentication and no authorization, so everyone is the same user and may do everything.
 """
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.admission.review import User
 
 USER = User("admin", groups=("system:masters", "system:authenticated"))

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any, TypeAlias
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.testing.apiserver.registry.expressions import BOOL, STRING, UNKNOWN, Expressions, unsupported_function
 from pysedna.testing.apiserver.registry.keyed_lists import LIST_TYPE, identity
 from pysedna.testing.apiserver.store import FieldError

@@ -2,8 +2,7 @@
 
 from typing import Any
 
-from informers.objects.selectors import LabelSelector
-from informers.objects.views import Json
+from informers import Json, LabelSelector
 from pysedna.testing.apiserver.registry.kinds import Kind, Scale
 from pysedna.testing.apiserver.store import FieldError, invalid
 

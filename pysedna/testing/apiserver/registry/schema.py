@@ -15,7 +15,7 @@ from jsonschema import Draft4Validator, FormatChecker, validators
 from jsonschema.exceptions import ValidationError
 from jsonschema.protocols import Validator
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.crds.patterns import matches
 from pysedna.testing.apiserver.registry.keyed_lists import duplicates
 from pysedna.testing.apiserver.registry.rules import UNCHECKED, Rules

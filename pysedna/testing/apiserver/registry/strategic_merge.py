@@ -9,8 +9,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from informers.errors import BadRequestError
-from informers.objects.views import Json
+from informers import BadRequestError, Json
 from pysedna.testing.apiserver.apply.schema import FREE, Schema
 
 _ORDER = "$setElementOrder/"

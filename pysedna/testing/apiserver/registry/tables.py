@@ -4,9 +4,8 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-from informers.objects.selectors import LabelSelector
-from informers.objects.timestamps import unix_time
-from informers.objects.views import Json
+from informers import Json, LabelSelector
+from informers.objects import unix_time
 from pysedna.testing.apiserver.registry.kinds import Kind
 from pysedna.testing.apiserver.store.failures import quote
 

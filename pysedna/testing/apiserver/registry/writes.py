@@ -9,9 +9,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Literal
 
-from informers.errors import BadRequestError, ForbiddenError, NotFoundError
-from informers.key import ObjectKey
-from informers.objects.views import Json
+from informers import BadRequestError, ForbiddenError, Json, NotFoundError, ObjectKey
 from pysedna.admission.review import Kind as RequestKind
 from pysedna.admission.review import Request, Resource
 from pysedna.testing.apiserver.builtin.binding import bind_pod

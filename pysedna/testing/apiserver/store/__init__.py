@@ -14,7 +14,7 @@ It uses no I/O, clock, lock or thread. The embedded cluster (`pysedna.testing.cl
 The caller must serialize all calls (with a lock or an event loop). `now` returns the time in epoch seconds.
 """
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.testing.apiserver.store.failures import FieldError, conflict, invalid
 from pysedna.testing.apiserver.store.selection import Listing
 from pysedna.testing.apiserver.store.store import Store

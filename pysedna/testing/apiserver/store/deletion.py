@@ -4,8 +4,8 @@ The rules are those of the API server's generic registry. Dependents are left to
 finalizers `orphan` and `foregroundDeletion` instruct.
 """
 
-from informers.objects.timestamps import rfc3339, unix_time
-from informers.objects.views import Json
+from informers import Json
+from informers.objects import rfc3339, unix_time
 from pysedna.testing.apiserver.store.failures import FieldError, conflict, invalid
 from pysedna.testing.apiserver.store.history import Table
 from pysedna.testing.apiserver.store.types import DeleteOptions, Stored

@@ -6,7 +6,7 @@ from typing import Any
 
 import msgspec
 
-from informers.errors import (
+from informers import (
     AlreadyExistsError,
     BadRequestError,
     ConflictError,

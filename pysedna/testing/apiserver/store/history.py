@@ -4,7 +4,7 @@ from bisect import bisect_left, bisect_right, insort
 from collections.abc import Iterator, Mapping
 from operator import attrgetter
 
-from informers.key import ObjectKey
+from informers import ObjectKey
 from pysedna.testing.apiserver.store.types import Event, Hooks, ResourceType, Stored
 
 _version = attrgetter("version")

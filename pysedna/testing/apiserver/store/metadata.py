@@ -8,10 +8,8 @@ from typing import Any
 
 import msgspec
 
-from informers.errors import ApiError, BadRequestError
-from informers.key import ObjectKey
-from informers.objects.timestamps import rfc3339
-from informers.objects.views import Json
+from informers import ApiError, BadRequestError, Json, ObjectKey
+from informers.objects import rfc3339
 from pysedna.testing.apiserver.store.failures import FieldError, conflict, invalid, parse_version, version_conflict
 from pysedna.testing.apiserver.store.types import ResourceType, Stored
 

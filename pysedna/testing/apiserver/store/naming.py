@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.testing.apiserver.store.failures import FieldError
 from pysedna.testing.apiserver.store.types import ResourceType
 

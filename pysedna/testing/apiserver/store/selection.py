@@ -7,9 +7,7 @@ from functools import lru_cache
 
 import msgspec
 
-from informers.errors import BadRequestError, SelectorError
-from informers.objects.selectors import FieldSelector, LabelSelector
-from informers.objects.views import Json
+from informers import BadRequestError, FieldSelector, Json, LabelSelector, SelectorError
 from pysedna.testing.apiserver import documents
 from pysedna.testing.apiserver.store.types import ResourceType, Stored
 

@@ -6,9 +6,7 @@ it.
 
 from collections.abc import Callable, Iterable
 
-from informers.errors import BadRequestError
-from informers.key import ObjectKey
-from informers.objects.views import Json
+from informers import BadRequestError, Json, ObjectKey
 from pysedna.testing.apiserver.store import deletion, failures, metadata
 from pysedna.testing.apiserver.store.history import Table
 from pysedna.testing.apiserver.store.selection import Listing, Selection, decode_continue, encode_continue

@@ -9,8 +9,7 @@ from typing import Literal
 
 import msgspec
 
-from informers.key import ObjectKey
-from informers.objects.views import Json
+from informers import Json, ObjectKey
 from pysedna.testing.apiserver.apply.schema import Schema
 
 EventType = Literal["ADDED", "MODIFIED", "DELETED"]

@@ -7,7 +7,7 @@ compacted, `poll` raises `ExpiredError`, like an ERROR event of the API server.
 from collections.abc import Callable
 from typing import Literal, NamedTuple
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.testing.apiserver.store.failures import too_old
 from pysedna.testing.apiserver.store.history import Table
 from pysedna.testing.apiserver.store.selection import Selection

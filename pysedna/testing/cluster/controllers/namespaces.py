@@ -5,10 +5,19 @@ from __future__ import annotations
 import time
 from contextlib import suppress
 
-from informers import Event, Lister, Object, ObjectKey
-from informers.errors import AlreadyExistsError, ConflictError, ForbiddenError, KindNotFoundError, NotFoundError
+from informers import (
+    AlreadyExistsError,
+    ConflictError,
+    Event,
+    ForbiddenError,
+    KindNotFoundError,
+    Lister,
+    NotFoundError,
+    Object,
+    ObjectKey,
+)
 from informers.kinds import NAMESPACE, POD, SERVICE_ACCOUNT
-from informers.objects.timestamps import unix_time
+from informers.objects import unix_time
 from pysedna.controller import Context, Manager, Result, Watch
 from pysedna.testing.apiserver.garbage.object_graph import ObjectGraph
 

@@ -11,10 +11,18 @@ import time
 from collections.abc import Iterator, Sequence
 from functools import partial
 
-from informers import Event, GroupVersionKind, Object, ObjectKey
-from informers.errors import AlreadyExistsError, ApiError, ConflictError, NotFoundError
+from informers import (
+    AlreadyExistsError,
+    ApiError,
+    ConflictError,
+    Event,
+    GroupVersionKind,
+    Json,
+    NotFoundError,
+    Object,
+    ObjectKey,
+)
 from informers.kinds import DEPLOYMENT, JOB, NODE, POD
-from informers.objects.views import Json
 from pysedna.controller import Context, Manager, Watch, owners, rfc3339
 from pysedna.testing.apiserver import workloads
 from pysedna.testing.cluster.nodes.binding import runs_daemon

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.testing.apiserver.registry.kinds import Kind, Kinds
 from pysedna.testing.cluster.http import openapi
 

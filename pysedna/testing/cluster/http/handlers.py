@@ -2,8 +2,7 @@
 
 from aiohttp import web
 
-from informers.errors import ApiError
-from informers.objects.views import Json
+from informers import ApiError, Json
 from pysedna.testing.apiserver.endpoints import ApiRequest, Endpoints
 from pysedna.testing.apiserver.registry.backend import Registry
 from pysedna.testing.apiserver.store import Watch

@@ -11,9 +11,8 @@ from pathlib import Path
 
 from aiohttp import web
 
-from informers import ApiError, Client, InvalidNameError, NotFoundError, ObjectKey, Resource
+from informers import ApiError, Client, InvalidNameError, Json, NotFoundError, ObjectKey, Resource
 from informers.kinds import POD
-from informers.objects.views import Json
 from pysedna.serving.connections import Limits
 from pysedna.serving.http import HttpServer, activate, text_error
 from pysedna.testing.cluster.errors import StartError

@@ -5,7 +5,7 @@
 
 from collections.abc import Iterable
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.testing.apiserver.builtin.types import Field, fields, type_of
 from pysedna.testing.apiserver.registry.kinds import Kind
 

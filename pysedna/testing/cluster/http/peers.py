@@ -12,7 +12,7 @@ from weakref import WeakSet
 
 from aiohttp import web
 
-from informers.errors import ForbiddenError
+from informers import ForbiddenError
 
 
 class PeerCheck:

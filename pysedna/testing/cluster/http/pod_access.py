@@ -8,8 +8,7 @@ from typing import Any
 
 from aiohttp import web
 
-from informers.errors import BadRequestError
-from informers.objects.views import Json
+from informers import BadRequestError, Json
 from pysedna.testing.apiserver.endpoints import select_container
 from pysedna.testing.cluster.http.pod_exec import execute
 from pysedna.testing.cluster.http.pod_logs import LogOptions, stream_log

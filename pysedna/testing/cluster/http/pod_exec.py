@@ -18,7 +18,7 @@ from typing import Any
 import msgspec
 from aiohttp import WSMsgType, web
 
-from informers.errors import BadRequestError
+from informers import BadRequestError
 from pysedna.serving.http import messages
 from pysedna.testing.cluster.http.pod_logs import is_set
 from pysedna.testing.cluster.processes.process import SHIM

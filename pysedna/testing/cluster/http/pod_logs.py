@@ -12,7 +12,7 @@ from pathlib import Path
 
 from aiohttp import web
 
-from informers.errors import BadRequestError, NotFoundError
+from informers import BadRequestError, NotFoundError
 
 _POLL_SECONDS = 0.1
 

@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 import msgspec
 from aiohttp import web
 
-from informers.errors import ApiError, ForbiddenError, InternalError
+from informers import ApiError, ForbiddenError, InternalError
 from pysedna.serving.addresses import is_loopback
 from pysedna.serving.connections import Limits
 from pysedna.serving.http import HttpServer, activate

@@ -10,7 +10,7 @@ from contextlib import contextmanager, nullcontext
 
 from aiohttp import web
 
-from informers.errors import ApiError
+from informers import ApiError
 from pysedna.testing.apiserver.representations import View, error_line
 from pysedna.testing.apiserver.store import Event, Watch
 

@@ -9,10 +9,7 @@ from functools import lru_cache
 
 import aiohttp
 
-from informers import Object
-from informers.key import ObjectKey
-from informers.objects.selectors import LabelSelector
-from informers.objects.views import Json
+from informers import Json, LabelSelector, Object, ObjectKey
 from pysedna.admission.certificate import client_context
 from pysedna.serving.addresses import is_loopback
 from pysedna.testing.apiserver.registry.admission.responses import CallError

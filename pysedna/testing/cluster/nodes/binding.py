@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from informers.objects.views import JsonView
+from informers.objects import JsonView
 
 DEFAULT_SCHEDULER = "default-scheduler"
 _UNSCHEDULABLE = {"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}

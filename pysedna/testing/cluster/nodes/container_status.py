@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.controller import rfc3339
 from workqueue.rate_limiters import exponential_delay
 

@@ -11,8 +11,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from informers.objects.timestamps import unix_time
-from informers.objects.views import Json
+from informers import Json
+from informers.objects import unix_time
 from pysedna.controller import rfc3339
 from pysedna.testing.cluster.nodes.container_status import restart_delay, restarts, stop, terminated_state
 

@@ -9,8 +9,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from informers import Object, ObjectKey
-from informers.errors import AlreadyExistsError, InformersError, NotFoundError
+from informers import AlreadyExistsError, InformersError, NotFoundError, Object, ObjectKey
 from informers.kinds import NODE
 from pysedna.controller import Manager, rfc3339, set_condition
 from pysedna.testing.cluster.nodes.node_options import KUBELET_VERSIONS

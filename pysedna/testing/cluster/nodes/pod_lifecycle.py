@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.testing.cluster.nodes import containers as c
 from pysedna.testing.cluster.nodes.containers import Timestamps
 from pysedna.testing.cluster.nodes.node_options import NodeOptions

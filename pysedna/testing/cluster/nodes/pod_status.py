@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.controller import rfc3339, set_condition
 from pysedna.testing.cluster.nodes import container_status as c
 

@@ -6,8 +6,7 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from informers import Event, Lister, ObjectKey
-from informers.errors import ConflictError, ForbiddenError, NotFoundError
+from informers import ConflictError, Event, ForbiddenError, Lister, NotFoundError, ObjectKey
 from informers.kinds import NODE, POD
 from pysedna.controller import Context, EventRecorder, Manager, Result, Watch, rfc3339, set_condition
 from pysedna.testing.cluster.nodes.binding import choose, is_ours, placement

@@ -10,8 +10,7 @@ import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 
-from informers import Event, Lister, Object, ObjectKey
-from informers.errors import ConflictError, NotFoundError
+from informers import ConflictError, Event, Lister, NotFoundError, Object, ObjectKey
 from informers.kinds import POD
 from pysedna.controller import Context, Manager, Result
 from pysedna.testing.cluster.nodes.node_keeper import OwnNode, node_labels

@@ -9,8 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from informers import Event, Lister, Object, ObjectKey, field_index
-from informers.errors import ConflictError, NotFoundError
+from informers import ConflictError, Event, Lister, NotFoundError, Object, ObjectKey, field_index
 from informers.kinds import NODE, POD
 from pysedna.controller import Context, EventRecorder, Manager, Watch
 from pysedna.testing.cluster.nodes.node_options import KUBELET_VERSIONS

@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
-from informers.objects.views import JsonView
+from informers.objects import JsonView
 from pysedna.testing.cluster.errors import CreateContainerError
 
 Read = Callable[[str, str], Mapping[str, bytes] | None]

@@ -9,10 +9,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from informers import ObjectKey
-from informers.errors import InvalidNameError, NotFoundError
-from informers.objects.quantity import parse_quantity
-from informers.objects.views import JsonView
+from informers import InvalidNameError, NotFoundError, ObjectKey
+from informers.objects import JsonView, parse_quantity
 from pysedna.testing.cluster.errors import CreateContainerError
 from pysedna.testing.cluster.processes import environment, files
 from pysedna.testing.cluster.processes.environment import Read

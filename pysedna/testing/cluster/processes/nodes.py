@@ -13,7 +13,7 @@ from pathlib import Path
 
 from informers import ObjectKey
 from informers.kinds import POD
-from informers.support.private_files import make_trusted_directory
+from informers.support import make_trusted_directory
 from pysedna.controller import Manager
 from pysedna.serving.addresses import is_loopback
 from pysedna.testing.apiserver.builtin.addresses import NODES, loopback_address

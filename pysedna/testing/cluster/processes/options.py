@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from informers.support.arguments import checked
+from informers.support import checked
 
 
 @checked

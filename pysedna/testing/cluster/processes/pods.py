@@ -6,7 +6,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from informers.objects.views import Json
+from informers import Json
 from pysedna.testing.cluster.nodes.container_status import restarts
 from pysedna.testing.cluster.nodes.pod_status import (
     INIT,

@@ -9,8 +9,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
-from informers import Event, Lister, Object, ObjectKey
-from informers.errors import ConflictError, NotFoundError
+from informers import ConflictError, Event, Lister, NotFoundError, Object, ObjectKey
 from informers.kinds import POD
 from pysedna.controller import Context, EventRecorder, Result
 from pysedna.testing.apiserver.builtin.addresses import PODS, loopback_address

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from informers.objects.views import JsonView
+from informers.objects import JsonView
 from pysedna.testing.cluster.errors import CreateContainerError
 from pysedna.testing.cluster.processes.environment import Read, data_of, expand, field_of
 from pysedna.testing.cluster.processes.layout import Layout

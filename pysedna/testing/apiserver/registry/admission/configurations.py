@@ -6,9 +6,7 @@ import re
 from collections.abc import Callable, Iterator
 from urllib.parse import urlsplit
 
-from informers.errors import SelectorError
-from informers.objects.selectors import LabelSelector
-from informers.objects.views import Json
+from informers import Json, LabelSelector, SelectorError
 from pysedna.testing.apiserver.registry.admission.matching import condition_problems
 from pysedna.testing.apiserver.store import FieldError, ResourceType, invalid
 from pysedna.testing.apiserver.store.naming import LABEL, metadata_problems, subdomain_problem

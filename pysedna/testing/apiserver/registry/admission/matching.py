@@ -5,8 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 
-from informers.objects.selectors import LabelSelector
-from informers.objects.views import Json
+from informers import Json, LabelSelector
 from pysedna.admission.review import Request
 from pysedna.testing.apiserver.registry.expressions import BOOL, Expressions
 from pysedna.testing.apiserver.store import FieldError

@@ -6,8 +6,7 @@ from dataclasses import dataclass, field
 
 import msgspec
 
-from informers.errors import ApiError, InternalError
-from informers.objects.views import Json
+from informers import ApiError, InternalError, Json
 
 _REVIEW = "admission.k8s.io/v1, Kind=AdmissionReview"
 

@@ -13,9 +13,7 @@ from collections.abc import Awaitable, Callable, Iterator
 
 import msgspec
 
-from informers.errors import ApiError, ForbiddenError
-from informers.key import ObjectKey
-from informers.objects.views import Json
+from informers import ApiError, ForbiddenError, Json, ObjectKey
 from pysedna.admission.review import Request
 from pysedna.testing.apiserver.registry.admission.configurations import GROUP
 from pysedna.testing.apiserver.registry.admission.matching import conditions_match, wanted_version
