@@ -10,7 +10,7 @@ from typing import Any, Literal, NamedTuple
 
 from qrm.bpf import Kill
 from qrm.oom.order import Container
-from qrm.oom.verdict import Verdict, judge
+from qrm.oom.verdict import KillVerdict, judge
 from qrm.pods import Pod
 
 _log = logging.getLogger(__name__)
@@ -113,7 +113,7 @@ class Reports:
         self._record({"apiVersion": "v1", "kind": "Pod", "metadata": metadata}, "Warning", reason, message)
 
 
-def _kind(pod: Pod, kill: Kill, verdict: Verdict) -> KillKind:
+def _kind(pod: Pod, kill: Kill, verdict: KillVerdict) -> KillKind:
     assert verdict.victim is not None
     limit = "own" if verdict.own_limit else {"": "unknown", "/": "node"}.get(kill.limit, "shared")
     return KillKind(pod.namespace, pod.name, verdict.victim.priority, limit, verdict.spared is None)

@@ -16,7 +16,7 @@ from collections.abc import AsyncIterator, Hashable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from typing import TypeVar
 
-from workqueue.core import Entry
+from workqueue.core import QueueEntry
 from workqueue.errors import GetTimeout, ShutDown
 from workqueue.shell import QueueShell, deadline, validate_limit
 
@@ -127,7 +127,7 @@ class AsyncWorkQueue(QueueShell[T]):
         """
         return self._process(timeout)
 
-    async def _wait(self, limit: int, timeout: float | None) -> list[Entry[T]]:
+    async def _wait(self, limit: int, timeout: float | None) -> list[QueueEntry[T]]:
         """Wait for a ready entry, then take up to `limit`."""
         me = _Sleeper()
         until: float | None = None

@@ -25,7 +25,7 @@ from typing import Generic, TypeVar
 from workqueue.clock import validate_seconds
 from workqueue.errors import NotProcessing, UnhashableItem, UnknownItem
 
-__all__ = ["AGEING_INTERVAL", "Entry", "QueueState", "Statistics", "require_hashable"]
+__all__ = ["AGEING_INTERVAL", "QueueEntry", "QueueState", "Statistics", "require_hashable"]
 
 T = TypeVar("T")
 
@@ -66,7 +66,7 @@ class Statistics:
     shutting_down: bool
 
 
-class Entry(Generic[T]):
+class QueueEntry(Generic[T]):
     """An item in the queue, from `add` to `done`.
 
     It has no `__init__`, which would make `add` 25% slower; the code that creates one sets the attributes.
@@ -81,8 +81,8 @@ class Entry(Generic[T]):
     started_at: float  # set when it is in process
 
 
-def _entry(item: T, priority: int, at: float) -> Entry[T]:
-    entry: Entry[T] = Entry()
+def _entry(item: T, priority: int, at: float) -> QueueEntry[T]:
+    entry: QueueEntry[T] = QueueEntry()
     entry.item = item
     entry.priority = priority
     entry.queued_at = entry.ready_at = at
@@ -112,15 +112,15 @@ class QueueState(Generic[T]):
         self._max_age = math.inf if max_priority_age is None else max_priority_age
         if validate_seconds(self._max_age, "max_priority_age") < 0:
             raise ValueError(f"max_priority_age must be None or at least 0, not {max_priority_age!r}")
-        self._ready: OrderedDict[T, Entry[T]] = OrderedDict()  # in the order in which they became ready
-        self._processing: dict[T, Entry[T]] = {}
-        self._pending: dict[T, Entry[T]] = {}  # the next runs of items in process
+        self._ready: OrderedDict[T, QueueEntry[T]] = OrderedDict()  # in the order in which they became ready
+        self._processing: dict[T, QueueEntry[T]] = {}
+        self._pending: dict[T, QueueEntry[T]] = {}  # the next runs of items in process
         self._waiting: dict[T, _Wait[T]] = {}
         self._heap: list[tuple[float, int, _Wait[T]]] = []
         # Either there are no classes, and all ready entries have this priority ...
         self._only_priority = 0
         # ... or each ready entry is also in its class. No class is empty; `_priorities` lists them in ascending order.
-        self._classes: dict[int, OrderedDict[T, Entry[T]]] = {}
+        self._classes: dict[int, OrderedDict[T, QueueEntry[T]]] = {}
         self._priorities: list[int] = []
         self._order = 0
         self.shutting_down = False
@@ -160,7 +160,7 @@ class QueueState(Generic[T]):
             priority = self._stop_waiting(item, priority)
         self._adds += 1
         # Same as `_make_ready(_entry(item, priority, now))`, inlined because nearly all adds come here.
-        ready[item] = entry = Entry()
+        ready[item] = entry = QueueEntry()
         entry.item = item
         entry.priority = priority
         entry.queued_at = entry.ready_at = now
@@ -213,7 +213,7 @@ class QueueState(Generic[T]):
         self._sweep_heap()
         return earliest
 
-    def _add_rerun(self, running: Entry[T], priority: int, now: float) -> None:
+    def _add_rerun(self, running: QueueEntry[T], priority: int, now: float) -> None:
         """Make an item in process pending, so that it is ready again after `done`; replaces a waiting entry."""
         priority = self._stop_waiting(running.item, priority)
         rerun = self._pending.get(running.item)
@@ -231,7 +231,7 @@ class QueueState(Generic[T]):
         self._drop_wait(wait)
         return max(priority, wait.priority)
 
-    def _make_ready(self, entry: Entry[T]) -> None:
+    def _make_ready(self, entry: QueueEntry[T]) -> None:
         self._ready[entry.item] = entry
         if self._classes:
             self._enter_class(entry)
@@ -240,7 +240,7 @@ class QueueState(Generic[T]):
 
     # -- priorities --------------------------------------------------------------------------------------------------
 
-    def _open_classes(self, entry: Entry[T]) -> None:
+    def _open_classes(self, entry: QueueEntry[T]) -> None:
         """Start to keep classes, because the latest ready entry has another priority than those before it, if any."""
         if len(self._ready) == 1:
             self._only_priority = entry.priority
@@ -251,7 +251,7 @@ class QueueState(Generic[T]):
         self._priorities.append(self._only_priority)
         self._enter_class(entry)
 
-    def _raise_ready(self, entry: Entry[T], priority: int) -> None:
+    def _raise_ready(self, entry: QueueEntry[T], priority: int) -> None:
         """Raise the priority of a ready entry, which moves it to the end of its new class. Its age does not change."""
         if not self._classes:
             self._classes[entry.priority] = self._ready.copy()
@@ -260,14 +260,14 @@ class QueueState(Generic[T]):
         entry.priority = priority
         self._enter_class(entry)
 
-    def _enter_class(self, entry: Entry[T]) -> None:
+    def _enter_class(self, entry: QueueEntry[T]) -> None:
         found = self._classes.get(entry.priority)
         if found is None:
             found = self._classes[entry.priority] = OrderedDict()
             insort(self._priorities, entry.priority)
         found[entry.item] = entry
 
-    def _leave_class(self, entry: Entry[T]) -> None:
+    def _leave_class(self, entry: QueueEntry[T]) -> None:
         left = self._classes[entry.priority]
         del left[entry.item]
         if not left:
@@ -310,7 +310,7 @@ class QueueState(Generic[T]):
 
     # -- processing --------------------------------------------------------------------------------------------------
 
-    def take(self, now: float) -> Entry[T] | None:
+    def take(self, now: float) -> QueueEntry[T] | None:
         """Return the next ready entry and mark it as in process, or return None if there is none."""
         if self._heap:
             self._promote(now)
@@ -322,12 +322,12 @@ class QueueState(Generic[T]):
         self._gets += 1
         return entry
 
-    def take_batch(self, limit: int, now: float) -> list[Entry[T]]:
+    def take_batch(self, limit: int, now: float) -> list[QueueEntry[T]]:
         """Return the entries that up to `limit` calls of `take` would return."""
         if self._heap:
             self._promote(now)
         ready, processing = self._ready, self._processing
-        entries: list[Entry[T]] = []
+        entries: list[QueueEntry[T]] = []
         for _ in range(min(limit, len(ready))):
             entry = self._choose(now) if self._classes else ready.popitem(False)[1]
             entry.started_at = now
@@ -336,7 +336,7 @@ class QueueState(Generic[T]):
             entries.append(entry)
         return entries
 
-    def _choose(self, now: float) -> Entry[T]:
+    def _choose(self, now: float) -> QueueEntry[T]:
         """Remove and return the longest-ready entry if ageing selects it, otherwise the first of highest priority."""
         if self._gets - self._gets_when_aged >= AGEING_INTERVAL - 1:
             aged = self._choose_aged(now)
@@ -351,7 +351,7 @@ class QueueState(Generic[T]):
             self._priorities.pop()
         return entry
 
-    def _choose_aged(self, now: float) -> Entry[T] | None:
+    def _choose_aged(self, now: float) -> QueueEntry[T] | None:
         oldest = next(iter(self._ready.values()))
         if not now - oldest.ready_at > self._max_age:
             return None
@@ -363,7 +363,7 @@ class QueueState(Generic[T]):
         self._leave_class(oldest)
         return oldest
 
-    def done(self, item: T, now: float) -> tuple[Entry[T], bool]:
+    def done(self, item: T, now: float) -> tuple[QueueEntry[T], bool]:
         """End the processing of `item`. Returns its entry, and True if it was pending and is ready again."""
         if self._heap:
             self._promote(now)  # first, because this item may have become due while it was in process

@@ -12,7 +12,7 @@ from collections.abc import Hashable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from typing import TypeVar
 
-from workqueue.core import Entry
+from workqueue.core import QueueEntry
 from workqueue.errors import GetTimeout, ShutDown
 from workqueue.shell import QueueShell, deadline, validate_limit
 
@@ -101,7 +101,7 @@ class WorkQueue(QueueShell[T]):
         """
         return self._process(timeout)
 
-    def _wait(self, now: float, timeout: float | None) -> Entry[T]:
+    def _wait(self, now: float, timeout: float | None) -> QueueEntry[T]:
         """Wait for an entry, with the lock held."""
         until = deadline(now, timeout)
         try:

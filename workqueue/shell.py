@@ -17,7 +17,7 @@ from typing import Generic, TypeVar
 
 from workqueue.arguments import checked
 from workqueue.clock import Clock, MonotonicClock, validate_seconds
-from workqueue.core import Entry, QueueState, Statistics, require_hashable
+from workqueue.core import QueueEntry, QueueState, Statistics, require_hashable
 from workqueue.metrics import QueueMetrics, QueueMetricsProvider
 from workqueue.rate_limiters import ItemExponentialFailureRateLimiter, RateLimiter, UsageAware
 
@@ -140,7 +140,7 @@ class QueueShell(ABC, Generic[T]):
             except Exception:  # noqa: BLE001 - see below
                 _log.exception("work queue %s: could not report metrics", self.name)
 
-    def _observe_queueing(self, metrics: QueueMetrics, entry: Entry[T]) -> None:
+    def _observe_queueing(self, metrics: QueueMetrics, entry: QueueEntry[T]) -> None:
         try:
             metrics.observe_queue_duration(entry.started_at - entry.queued_at)
         except Exception:  # noqa: BLE001 - the item is in process, so the worker must get it whatever the metrics raise

@@ -16,7 +16,7 @@ import msgspec
 
 from informers.errors import InformerInherited, MalformedObjectError, UnknownIndex
 from informers.key import KeyLike, ObjectKey, as_key
-from informers.objects.field import Field
+from informers.objects.field import FieldReader
 from informers.objects.models import ObjectLike, as_object
 from informers.objects.object import Object, share_key
 from informers.objects.selectors import split_path
@@ -339,7 +339,7 @@ class FieldIndex:
 
     def __init__(self, path: tuple[str, ...]) -> None:
         self.path = path
-        self._field = Field(path)
+        self._field = FieldReader(path)
 
     def __call__(self, obj: ObjectLike) -> tuple[str, ...]:
         try:

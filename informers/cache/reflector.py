@@ -18,11 +18,11 @@ from informers.cache.delta_fifo import Delta, DeltaType
 from informers.cache.failure import Failure
 from informers.cache.reflector_core import (
     Phase,
+    Reaction,
     ReflectorConfig,
     ReflectorCore,
     RequestList,
     RequestWatch,
-    Verdict,
     Wait,
 )
 from informers.cache.sink import EVENT_TYPES, Sink, runs
@@ -384,14 +384,14 @@ class Reflector:
         if self._stopped:
             return
         verdict = self._core.on_page(self._clock.now(), answer.resource_version, answer.continue_ or None)
-        if verdict is Verdict.STALE:
+        if verdict is Reaction.STALE:
             return
         if self._on_arrival is not None:
             self._on_arrival(answer.items)
         for obj in answer.items:
             self._collected[obj.key] = obj
         self._keep_unreadable(answer.unreadable)
-        if verdict is Verdict.SNAPSHOT:
+        if verdict is Reaction.SNAPSHOT:
             self._fill(self._core.version)
 
     def _on_request_error(self, error: Exception) -> None:
@@ -490,7 +490,7 @@ class Reflector:
         added = DeltaType.ADDED in [change.type for change in changes]
         verdict = self._core.on_changes(now, len(changes), version, added=added)
         self._counters.counts["events"] += len(changes)
-        if verdict is Verdict.COLLECT:
+        if verdict is Reaction.COLLECT:
             for change in changes:
                 self._collect(EVENT_TYPES[change.type], change.object)  # type: ignore[arg-type]
             return
@@ -536,16 +536,16 @@ class Reflector:
             with self._condition:
                 self._condition.notify_all()
         self._counters.counts["events"] += 1
-        if verdict is Verdict.APPLY:
+        if verdict is Reaction.APPLY:
             self._apply(kind, obj)
-        elif verdict is Verdict.COLLECT:
+        elif verdict is Reaction.COLLECT:
             self._collect(kind, obj)
-        elif verdict is Verdict.SNAPSHOT:
+        elif verdict is Reaction.SNAPSHOT:
             self._kept |= set(stream.unreadable_keys)  # unreadable objects still exist
             return self._fill(obj.resource_version)
-        elif verdict is Verdict.BOOKMARK:
+        elif verdict is Reaction.BOOKMARK:
             self._notify()
-        return verdict is not Verdict.STALE
+        return verdict is not Reaction.STALE
 
     def _apply(self, kind: str, obj: Object) -> None:
         try:

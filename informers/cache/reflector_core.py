@@ -94,7 +94,7 @@ class RequestWatch:
 Step = Wait | RequestList | RequestWatch
 
 
-class Verdict(Enum):
+class Reaction(Enum):
     """What the reflector does with a response."""
 
     APPLY = "apply"  # pass the event to the sink
@@ -202,28 +202,28 @@ class ReflectorCore:
 
     # ---- results of a list
 
-    def on_page(self, now: float, resource_version: str, continue_: str | None) -> Verdict:
+    def on_page(self, now: float, resource_version: str, continue_: str | None) -> Reaction:
         """Report a page. Returns COLLECT (more pages follow), SNAPSHOT (it was the last one) or STALE (discard it)."""
         self._outage.over()
         requested = self._requested
         assert isinstance(requested, RequestList)
         if self._is_stale(requested, resource_version):
             self._refuse_stale(now, resource_version)
-            return Verdict.STALE
+            return Reaction.STALE
         if continue_ and continue_ == requested.continue_:
             self._on_list_error(
                 now, Failure(FailureKind.EXPIRED, "the server returned the same continue token twice"), requested
             )
-            return Verdict.STALE
+            return Reaction.STALE
         if requested.continue_ is None:
             self._first_page = resource_version
         if continue_:
             self._continue = continue_
-            return Verdict.COLLECT
+            return Reaction.COLLECT
         self._complete(now, self._first_page)
         self._just_listed = True
         self.phase = Phase.WATCHING
-        return Verdict.SNAPSHOT
+        return Reaction.SNAPSHOT
 
     def _is_stale(self, requested: RequestList | RequestWatch, version: str) -> bool:
         if not version and self._listed_version:
@@ -289,7 +289,7 @@ class ReflectorCore:
         self._longest_gap = 0.0
         self._bookmarked = False
 
-    def on_event(self, now: float, type_: str, version: str, *, initial_events_end: bool = False) -> Verdict:
+    def on_event(self, now: float, type_: str, version: str, *, initial_events_end: bool = False) -> Reaction:
         """Report an event of the current watch. ERROR events are reported with `on_error` instead."""
         self._longest_gap = max(self._longest_gap, now - self._last_activity)
         self._last_activity = now
@@ -302,49 +302,49 @@ class ReflectorCore:
         if self._collecting:
             if type_ == "ADDED":
                 self._last_initial = now
-            return Verdict.COLLECT if known else Verdict.IGNORE
+            return Reaction.COLLECT if known else Reaction.IGNORE
         if self._synthetic and type_ == "ADDED":
-            return Verdict.APPLY
+            return Reaction.APPLY
         self._synthetic = False
         self.version = version or self.version
-        return Verdict.APPLY if known else Verdict.IGNORE
+        return Reaction.APPLY if known else Reaction.IGNORE
 
     @property
     def is_plain(self) -> bool:
         """Whether all changes up to the next bookmark are handled in the same way."""
         return not self._synthetic
 
-    def on_changes(self, now: float, count: int, version: str, *, added: bool) -> Verdict:
+    def on_changes(self, now: float, count: int, version: str, *, added: bool) -> Reaction:
         """Report several consecutive changes while `is_plain`: the last version, and whether any of them is ADDED."""
         self._longest_gap, self._last_activity = max(self._longest_gap, now - self._last_activity), now
         self._received += count
         if self._collecting:
             self._last_initial = now if added else self._last_initial
-            return Verdict.COLLECT
+            return Reaction.COLLECT
         self.failure = None
         self.version = version or self.version
-        return Verdict.APPLY
+        return Reaction.APPLY
 
-    def _bookmark(self, now: float, version: str, initial_events_end: bool) -> Verdict:
+    def _bookmark(self, now: float, version: str, initial_events_end: bool) -> Reaction:
         self._bookmarked = True
         if not self._collecting:
             self._synthetic = False
             self.version = version or self.version
-            return Verdict.BOOKMARK
+            return Reaction.BOOKMARK
         if not initial_events_end:
-            return Verdict.IGNORE
+            return Reaction.IGNORE
         requested = self._requested
         assert isinstance(requested, RequestWatch)
         self._collecting = False
         if self._is_stale(requested, version):
             self._refuse_stale(now, version)
             self.phase = Phase.LISTING
-            return Verdict.STALE
+            return Reaction.STALE
         self._complete(now, version)
         self._opened_version = version
         self._cut_short = 0
         self.phase = Phase.WATCHING
-        return Verdict.SNAPSHOT
+        return Reaction.SNAPSHOT
 
     def deadline(self) -> float | None:
         """When the current watch times out unless something is received; None without a watch.

@@ -1,4 +1,4 @@
-"""`Field`: reads the strings in one field of an object's JSON, and skips everything else."""
+"""`FieldReader`: reads the strings in one field of an object's JSON, and skips everything else."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import msgspec
 _MOST_SHARED = 10_000
 
 
-class Field:
+class FieldReader:
     """The field at `path`: a string, a list of strings, or null."""
 
     __slots__ = ("_decode", "_intern", "path")

@@ -23,7 +23,7 @@ from informers.rest.http_backend import HttpBackend
 from informers.rest.request import Backend, Command, CommandResult, Request, ResourceInfo, check_key, query_of
 from informers.rest.resource import Resource
 from informers.support.arguments import checked, expect
-from informers.transport.config import InClusterSource, Source, UrlSource
+from informers.transport.config import EndpointSource, InClusterSource, UrlSource
 from informers.transport.impersonation import Impersonation
 from informers.transport.kubeconfig import KubeconfigSource
 from informers.transport.official import ApiClientSource
@@ -173,7 +173,7 @@ class Client:
     @classmethod
     def _from_source(
         cls,
-        source: Source,
+        source: EndpointSource,
         *,
         timeout: float | None = 30.0,
         qps: float | None = None,

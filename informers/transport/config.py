@@ -1,6 +1,6 @@
 """`Endpoint`, and two sources of the client configuration: a pod's service account, and a URL.
 
-The others are in `kubeconfig.py` and `official.py`. A `Source` can be loaded again to pick up new credentials,
+The others are in `kubeconfig.py` and `official.py`. An `EndpointSource` can be loaded again to pick up new credentials,
 certificates and addresses; `credentials.py` decides when. Certificates are read into memory (`tls.py`).
 """
 
@@ -56,7 +56,7 @@ class Server:
 
 @dataclass(frozen=True)
 class Endpoint:
-    """A server, its connection pool, and the headers that authorize requests. Created by a `Source`."""
+    """A server, its connection pool, and the headers that authorize requests. Created by an `EndpointSource`."""
 
     server: str
     pool: Pool = field(repr=False)
@@ -73,7 +73,7 @@ class Endpoint:
         return self.pool is not other.pool or self.headers() != other.headers()
 
 
-class Source(Protocol):
+class EndpointSource(Protocol):
     """Loads an `Endpoint`, any number of times. Called by one thread at a time."""
 
     def load(self, previous: Endpoint | None = None, failure: InformersError | None = None) -> Endpoint:
@@ -88,7 +88,7 @@ class InClusterSource:
     """The service account files and environment variables of a pod."""
 
     def load(self, previous: Endpoint | None = None, failure: InformersError | None = None) -> Endpoint:
-        """See `Source.load`."""
+        """See `EndpointSource.load`."""
         host, port = (os.environ.get(f"KUBERNETES_SERVICE_{part}") for part in ("HOST", "PORT"))
         if not host or not port:
             raise ConfigError("in-cluster configuration: KUBERNETES_SERVICE_HOST and _PORT are only set in a pod")
@@ -119,7 +119,7 @@ class UrlSource:
         self._authorization = login.authorization if login else None
 
     def load(self, previous: Endpoint | None = None, failure: InformersError | None = None) -> Endpoint:
-        """See `Source.load`."""
+        """See `EndpointSource.load`."""
         return make_endpoint(self._server, self._authorization, previous, failure)
 
 

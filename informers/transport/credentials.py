@@ -13,7 +13,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from informers.errors import ConfigError, InformersError
-from informers.transport.config import Endpoint, Source
+from informers.transport.config import Endpoint, EndpointSource
 from informers.transport.urgency import is_urgent
 from workqueue.fork import after_fork
 
@@ -35,7 +35,7 @@ class _Loading:
 class Credentials:
     """The current endpoint of one client. Thread-safe. The constructor loads the configuration; raises ConfigError."""
 
-    def __init__(self, source: Source) -> None:
+    def __init__(self, source: EndpointSource) -> None:
         self._source = source
         self._lock = threading.Lock()
         self._endpoint = source.load()

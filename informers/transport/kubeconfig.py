@@ -56,7 +56,7 @@ class KubeconfigSource:
         self._files: dict[Path, _File] = {}
 
     def load(self, previous: Endpoint | None = None, failure: InformersError | None = None) -> Endpoint:
-        """See `Source.load`."""
+        """See `EndpointSource.load`."""
         try:
             return self._load(previous, failure)
         except ConfigError as error:

@@ -43,7 +43,7 @@ class ApiClientSource:
         self._lock = threading.Lock()
 
     def load(self, previous: Endpoint | None = None, failure: InformersError | None = None) -> Endpoint:
-        """See `Source.load`."""
+        """See `EndpointSource.load`."""
         official: Any = self._configuration
         url, _ = split_url(official.host, "host")  # without a scheme, urllib3 would send the token in clear text
         server = Server(url, _certificates(official), official.verify_ssl, tls_server_name=official.tls_server_name)

@@ -42,7 +42,7 @@ from informers.errors import (
 from informers.key import ObjectKey
 from informers.redaction import is_secret_path, redact, redact_secret_message, redact_status, redact_url
 from informers.support.tracing import start_request_span
-from informers.transport.config import Endpoint, Source
+from informers.transport.config import Endpoint, EndpointSource
 from informers.transport.connection import Cancellation, Exchange
 from informers.transport.credentials import Credentials
 from informers.transport.error_mapping import translate, unexpected_response
@@ -120,7 +120,7 @@ class Transport:
 
     def __init__(
         self,
-        source: Source,
+        source: EndpointSource,
         *,
         qps: float | None = None,
         burst: int | None = None,

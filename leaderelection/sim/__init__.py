@@ -12,8 +12,8 @@ It runs the same rules as production, in ticks of one second. `pysedna simulate`
 
 from __future__ import annotations
 
-from leaderelection.sim.run import Entry
+from leaderelection.sim.run import SimEvent
 from leaderelection.sim.simulation import SimConfig, Simulation
 from leaderelection.sim.timeline import Timeline
 
-__all__ = ["Entry", "SimConfig", "Simulation", "Timeline"]
+__all__ = ["SimEvent", "SimConfig", "Simulation", "Timeline"]

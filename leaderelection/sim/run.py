@@ -1,4 +1,4 @@
-"""`Run`: what happened in a simulation, and what can be read from it. The drawings are made from this."""
+"""`SimRecording`: what happened in a simulation, and what can be read from it. The drawings are made from this."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ EFFECTS = {
 """What an entry changes about its candidate: the flag and its new value."""
 
 
-class Entry(NamedTuple):
+class SimEvent(NamedTuple):
     """One event of a simulation."""
 
     who: str
@@ -63,7 +63,7 @@ class Span(NamedTuple, Generic[T]):
 
 
 @dataclass(frozen=True)
-class Run:
+class SimRecording:
     """A recorded simulation."""
 
     config: Config
@@ -72,7 +72,7 @@ class Run:
     """How fast the clock of each candidate runs."""
     end: int
     """The number of ticks."""
-    log: tuple[Entry, ...]
+    log: tuple[SimEvent, ...]
     """In the order in which it happened."""
 
     @property
@@ -180,7 +180,7 @@ class Run:
         flags: dict[str, set[str]] = {name: set() for name in self.names}
         spans: list[Span[T]] = []
         start = 0
-        for who, when, what, _ in (*self.log, Entry("", self.end, "")):
+        for who, when, what, _ in (*self.log, SimEvent("", self.end, "")):
             if when > start:
                 value = describe(flags)
                 if spans and spans[-1].value == value:

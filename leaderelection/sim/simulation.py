@@ -16,7 +16,7 @@ from typing import cast
 from leaderelection.config import Config
 from leaderelection.core import ElectorCore, Record, Version, Write
 from leaderelection.errors import ElectionConfigError
-from leaderelection.sim.run import Entry
+from leaderelection.sim.run import SimEvent
 from leaderelection.sim.timeline import Timeline
 
 
@@ -132,7 +132,7 @@ class Simulation:
         """The number of actions that took effect although another candidate held the lease."""
         self.rejected = 0
         """The number of actions that fencing rejected."""
-        self.log: list[Entry] = []
+        self.log: list[SimEvent] = []
         self._candidates = {name: _Candidate(ElectorCore(name, config)) for name in sorted(names)}
         self._store = _Store()
         self._cas, self._snapshot_reads, self._guard, self._fencing = cas, snapshot_reads, guard, fencing
@@ -176,7 +176,7 @@ class Simulation:
         if not candidate.cut:
             candidate.cut, candidate.reply = True, None
             # The last tick that it took part in, unless something else was logged since.
-            self.log.append(Entry(name, max([self.now - 1, 0, *(entry.when for entry in self.log[-1:])]), "cut off"))
+            self.log.append(SimEvent(name, max([self.now - 1, 0, *(entry.when for entry in self.log[-1:])]), "cut off"))
 
     def heal(self, name: str) -> None:
         """Connect a candidate again.
@@ -361,4 +361,4 @@ class Simulation:
         candidate.logged_term = term
 
     def _log(self, candidate: _Candidate, what: str, why: str = "") -> None:
-        self.log.append(Entry(candidate.core.identity, self.now, what, why))
+        self.log.append(SimEvent(candidate.core.identity, self.now, what, why))

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from html import escape
 from typing import NamedTuple
 
-from leaderelection.sim.run import Run, Span, number
+from leaderelection.sim.run import SimRecording, Span, number
 from leaderelection.sim.text import STATES
 
 _WIDTH = 720
@@ -62,7 +62,7 @@ class Frame(NamedTuple):
     """Longer names are shortened to this many letters."""
 
     @classmethod
-    def of(cls, run: Run) -> Frame:
+    def of(cls, run: SimRecording) -> Frame:
         """Return the frame of the drawing of `run`."""
         letters = min(max(map(len, run.names)), _WIDTH // 30)
         top = 22 + _FAULT * len(run.faults())
@@ -78,7 +78,7 @@ class _Label(NamedTuple):
     end: int | None = None
 
 
-def svg(run: Run) -> str:
+def svg(run: SimRecording) -> str:
     """Return the drawing as an SVG document, which can also be part of an HTML page."""
     drawing = _Drawing(run)
     drawing.faults()
@@ -96,7 +96,7 @@ def svg(run: Run) -> str:
 
 
 class _Drawing:
-    def __init__(self, run: Run) -> None:
+    def __init__(self, run: SimRecording) -> None:
         self.run = run
         self.frame = Frame.of(run)
         self.parts: list[str] = []

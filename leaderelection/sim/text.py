@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 
-from leaderelection.sim.run import Run
+from leaderelection.sim.run import SimRecording
 
 _WIDTH = 60
 
@@ -18,7 +18,7 @@ STATES = {
 }
 
 
-def text(run: Run) -> str:
+def text(run: SimRecording) -> str:
     """Return the drawing, with one character per second, or per several seconds if the run is long."""
     step = max(math.ceil(run.end / _WIDTH), 1)
     columns = range(0, run.end, step)

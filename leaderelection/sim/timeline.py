@@ -11,12 +11,12 @@ from collections.abc import Mapping
 from importlib.resources import files
 from string import Template
 
-from leaderelection.sim.run import EFFECTS, Run
+from leaderelection.sim.run import EFFECTS, SimRecording
 from leaderelection.sim.svg import REASONS, STYLE, svg
 from leaderelection.sim.text import STATES, text
 
 
-class Timeline(Run):
+class Timeline(SimRecording):
     """A recorded simulation, and its drawings."""
 
     def text(self) -> str:

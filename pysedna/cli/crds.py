@@ -3,13 +3,13 @@
 import click
 
 from pysedna.cli.common import print_yaml
-from pysedna.cli.operator.controller_module import ControllerModule, Source, file_or_module
+from pysedna.cli.operator.controller_module import ControllerModule, ModuleLocation, file_or_module
 from pysedna.cli.sedna.plugins import inspect_controllers
 
 
 @click.command("crds", short_help="Print the CRDs of an operator, or those of Sedna.")
 @click.argument("controller", callback=file_or_module, required=False)
-def command(controller: Source | None) -> None:
+def command(controller: ModuleLocation | None) -> None:
     """Print the CRDs that CONTROLLER defines, or by default those that `pysedna manager` needs.
 
     CONTROLLER is a file or a module, as for `pysedna run`. Without it, the CRDs of installed plug-ins are printed after

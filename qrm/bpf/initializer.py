@@ -61,7 +61,7 @@ class Attachment(Protocol):
 Attach = Callable[[HashMap], Attachment]
 
 
-class Source(NamedTuple):
+class MapSource(NamedTuple):
     """A registered way to get the map."""
 
     name: str
@@ -74,7 +74,7 @@ class InitRegistry:
     """Functions and object files that may provide the map of priorities. Thread-safe."""
 
     def __init__(self) -> None:
-        self._sources: dict[str, tuple[int, Source]] = {}
+        self._sources: dict[str, tuple[int, MapSource]] = {}
         self.register("reuse or create", reuse_or_create, order=1000)
 
     def register(self, name: str, source: InitFunction | str | os.PathLike[str], *, order: int = 0) -> None:
@@ -90,14 +90,14 @@ class InitRegistry:
         :raises FileNotFoundError: the object file does not exist
         """
         if callable(source):
-            added = Source(name, source)
+            added = MapSource(name, source)
         else:
-            added = Source(name, reuse_or_create, partial(attach_policy, Path(source).resolve(strict=True)))
+            added = MapSource(name, reuse_or_create, partial(attach_policy, Path(source).resolve(strict=True)))
         if name in self._sources:
             _log.warning("the source %r of the BPF map is replaced", name)
         self._sources[name] = (order, added)
 
-    def sources(self) -> list[Source]:
+    def sources(self) -> list[MapSource]:
         """Return the sources in the order in which they are tried."""
         return [source for _, source in sorted(self._sources.values(), key=lambda item: item[0])]
 

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True, slots=True)
-class Verdict:
+class KillVerdict:
     """What a kill means for the pods."""
 
     text: str
@@ -27,7 +27,7 @@ class Verdict:
     """Whether the victim's container or pod reached its own memory limit, so that priorities did not matter."""
 
 
-def judge(kill: Kill, containers: Iterable[Container]) -> Verdict:
+def judge(kill: Kill, containers: Iterable[Container]) -> KillVerdict:
     """Judge a kill, given the containers that were running when it happened.
 
     Only containers below the cgroup whose limit was reached could have been killed instead. If the observer does not
@@ -37,21 +37,21 @@ def judge(kill: Kill, containers: Iterable[Container]) -> Verdict:
     victim = _victim(kill, containers)
     if victim is None:
         command = f"{kill.command} (process {kill.pid})" if kill.command else f"process {kill.pid}"
-        return Verdict(f"the kernel killed {command}, which belongs to no pod")
+        return KillVerdict(f"the kernel killed {command}, which belongs to no pod")
     text = f"the kernel killed {victim.name} (priority {victim.priority})"
     candidates = [container for container in containers if kill.limit and _is_below(container.cgroup, kill.limit)]
     of_pod = kill.limit == victim.cgroup.rpartition("/")[0] and all(
         container.uid == victim.uid for container in candidates
     )
     if of_pod or (kill.limit and _is_below(kill.limit, victim.cgroup)):
-        return Verdict(f"{text}: it reached its own memory limit", victim, own_limit=True)
+        return KillVerdict(f"{text}: it reached its own memory limit", victim, own_limit=True)
     less_important = [
         container for container in candidates if container.priority_applies and container.priority < victim.priority
     ]
     if not less_important or victim.priority == IGNORED:
-        return Verdict(text, victim)
+        return KillVerdict(text, victim)
     spared = min(less_important, key=lambda container: container.priority)
-    return Verdict(f"{text} although {spared.name} (priority {spared.priority}) was running", victim, spared)
+    return KillVerdict(f"{text} although {spared.name} (priority {spared.priority}) was running", victim, spared)
 
 
 def _victim(kill: Kill, containers: Collection[Container]) -> Container | None:

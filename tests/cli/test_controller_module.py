@@ -9,7 +9,7 @@ from click.testing import CliRunner
 
 from informers import yaml
 from pysedna.cli import cli
-from pysedna.cli.operator.controller_module import Source
+from pysedna.cli.operator.controller_module import ModuleLocation
 
 MAIN = """
 from .kinds import CRD
@@ -85,7 +85,7 @@ def test_the_manifests_run_the_module() -> None:
     ],
 )
 def test_different_projects_get_different_names(module: str, name: str) -> None:
-    assert Source(module, Path("shop")).default_name == name
+    assert ModuleLocation(module, Path("shop")).default_name == name
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ from click.testing import CliRunner
 
 from informers import yaml
 from pysedna.cli import cli
-from pysedna.cli.operator.controller_module import Source
+from pysedna.cli.operator.controller_module import ModuleLocation
 from pysedna.cli.operator.manifests.objects import instances
 from pysedna.cli.operator.manifests.options import Options
 from pysedna.cli.operator.run import lease_name
@@ -347,7 +347,7 @@ def test_a_crd_that_is_too_large_for_a_client_side_apply_is_applied_on_the_serve
 
 def test_run_gives_the_manager_the_same_default_name() -> None:
     manifests()
-    assert f"--name={Source(str(FILE)).default_name}" in containers()[0]["args"]
+    assert f"--name={ModuleLocation(str(FILE)).default_name}" in containers()[0]["args"]
 
 
 def test_a_request_in_setup_is_explained() -> None:

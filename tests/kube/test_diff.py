@@ -13,7 +13,7 @@ from informers import Client, InvalidError
 from pysedna import Context, Manager, Owns, TemporaryError
 from pysedna.controller.children.marks import CONTROLLER, ChildId
 from pysedna.controller.diff.changes import Change, change_of
-from pysedna.controller.diff.recording import Entry
+from pysedna.controller.diff.recording import RecordedObject
 from pysedna.testing import BinariesMissingError, ControlPlane, reconcile_once
 from tests.controller.diff.previewing import (
     CONFIG_MAP,
@@ -121,7 +121,7 @@ def written(before: dict[ChildId, Json], after: dict[ChildId, Json]) -> Iterator
     for each in before.keys() | after.keys():
         old, new = before.get(each), after.get(each)
         is_deleted = old is not None and (new is None or new["metadata"]["uid"] != old["metadata"]["uid"])
-        yield change_of(each, Entry(old, new, is_deleted), str)
+        yield change_of(each, RecordedObject(old, new, is_deleted), str)
 
 
 def test_a_preview_stores_nothing_and_shows_the_writes_that_follow(quiet_plane: ControlPlane) -> None:

@@ -24,7 +24,7 @@ from pysedna.sedna.hub import Failure
 from pysedna.sedna.jobs import JobOptions, video_analytics
 from pysedna.sedna.jobs.children.pod_state import pod_problem
 from pysedna.sedna.jobs.children.problems import Problem
-from pysedna.sedna.jobs.children.storage import Source, storage
+from pysedna.sedna.jobs.children.storage import StorageLocation, storage
 from pysedna.testing import FakeClient
 from pysedna.testing.cluster import LocalCluster, ProcessOptions
 from tests.sedna.fake_hub import FakeHub, running_hub
@@ -145,7 +145,7 @@ def test_the_answer_of_the_hub_counts_even_with_a_copy_and_the_token_is_not_logg
     ],
 )
 def test_a_malformed_url_is_refused(url: str) -> None:
-    problem = storage([Source("MODEL_URL", url)])
+    problem = storage([StorageLocation("MODEL_URL", url)])
     assert isinstance(problem, Problem)
     assert problem.reason == "InvalidURL"
     assert TOKEN not in problem.message

@@ -9,7 +9,7 @@ import pytest
 
 from informers.objects.views import Json
 from pysedna.testing.apiserver.registry.schema import INT_OR_STRING, PRESERVE
-from pysedna.testing.convergence.edits import ABSENT, Field, Path, changes, fields, put
+from pysedna.testing.convergence.edits import ABSENT, EditedField, Path, changes, fields, put
 
 TEXT, NUMBER = {"type": "string"}, {"type": "integer"}
 
@@ -98,16 +98,16 @@ CHANGES: dict[str, tuple[Json, Any, list[Any]]] = {
 
 @pytest.mark.parametrize(("schema", "value", "expected"), CHANGES.values(), ids=CHANGES)
 def test_changes_are_valid_and_close_to_the_example(schema: Json, value: Any, expected: list[Any]) -> None:
-    assert [way[0] for way in changes(Field(("spec", "a"), schema, value, False, 0))] == expected
+    assert [way[0] for way in changes(EditedField(("spec", "a"), schema, value, False, 0))] == expected
 
 
 @pytest.mark.parametrize(("value", "is_removed"), [(2, True), (1, False), (ABSENT, False)])
 def test_an_optional_field_is_removed_if_that_changes_it(value: Any, is_removed: bool) -> None:
-    assert ([ABSENT] in changes(Field(("a",), NUMBER | {"default": 1}, value, True, 0))) == is_removed
+    assert ([ABSENT] in changes(EditedField(("a",), NUMBER | {"default": 1}, value, True, 0))) == is_removed
 
 
 def test_resources_get_quantities() -> None:
-    assert changes(Field(("limits",), map_of(TEXT), ABSENT, True, 1))[0][0] == {"memory": "1"}
+    assert changes(EditedField(("limits",), map_of(TEXT), ABSENT, True, 1))[0][0] == {"memory": "1"}
 
 
 PUTS: dict[str, tuple[Json, Path, Any, Json]] = {

@@ -31,7 +31,7 @@ class Queued:
 
 
 @dataclass(frozen=True, slots=True)
-class Run:
+class ActiveItem:
     """An item in process."""
 
     priority: int
@@ -55,7 +55,7 @@ class QueueModel:
     ) -> None:
         self.now = 0.0
         self.queued: dict[int, Queued] = {}
-        self.running: dict[int, Run] = {}
+        self.running: dict[int, ActiveItem] = {}
         self.failures: dict[int, int] = {}
         self.shutting_down = False
         self._max_age = max_priority_age
@@ -142,7 +142,7 @@ class QueueModel:
         else:
             self._since_aged += 1
         entry = self.queued.pop(item)
-        self.running[item] = Run(entry.priority, self.now)
+        self.running[item] = ActiveItem(entry.priority, self.now)
         self._gets += 1
         self._queue_seconds += self.now - entry.asked_at
 

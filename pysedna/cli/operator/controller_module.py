@@ -1,6 +1,6 @@
 """The argument CONTROLLER of `pysedna run`, `manifests` and `crds`: a Python file or the name of a module.
 
-`Source` says where the code is and runs none of it, so `--reload` can use it while the code is broken.
+`ModuleLocation` says where the code is and runs none of it, so `--reload` can use it while the code is broken.
 `ControllerModule` imports it.
 """
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True, slots=True)
-class Source:
+class ModuleLocation:
     """Where the controllers are defined."""
 
     argument: str
@@ -79,11 +79,11 @@ class Source:
         return found
 
 
-def file_or_module(context: click.Context, argument: click.Parameter, value: str | None) -> Source | None:
+def file_or_module(context: click.Context, argument: click.Parameter, value: str | None) -> ModuleLocation | None:
     """Validate an argument that is an existing Python file or the name of a module."""
     if value is None:
         return None
-    source = Source(value)
+    source = ModuleLocation(value)
     if source.file is not None:
         click.Path(exists=True, dir_okay=False).convert(value, argument, context)
     elif not all(part.isidentifier() for part in value.split(".")):
@@ -93,13 +93,13 @@ def file_or_module(context: click.Context, argument: click.Parameter, value: str
 
 
 class ControllerModule:
-    """The module of a `Source`, imported by the constructor.
+    """The module of a `ModuleLocation`, imported by the constructor.
 
     If its code raises an exception, the traceback is printed as Python does, without the frames of pysedna, and the
     process exits.
     """
 
-    def __init__(self, source: Source) -> None:
+    def __init__(self, source: ModuleLocation) -> None:
         self._source = source
         source.locate()
         self.variables = vars(_import_module(source.argument) if source.file is None else _import_file(source.file))

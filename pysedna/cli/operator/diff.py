@@ -15,10 +15,10 @@ import click
 
 from pysedna.cli.common import Failure, connect, connection_options, namespace_option
 from pysedna.cli.manager_options import subdomain
-from pysedna.cli.operator.controller_module import ControllerModule, Source, file_or_module
+from pysedna.cli.operator.controller_module import ControllerModule, ModuleLocation, file_or_module
 
 if TYPE_CHECKING:
-    from pysedna.controller.diff.changes import Change, Field
+    from pysedna.controller.diff.changes import Change, FieldChange
     from pysedna.controller.diff.dry_run import DryRun
     from pysedna.controller.diff.report import Preview, Summary
     from pysedna.controller.diff.runner import Target
@@ -49,7 +49,7 @@ _COUNTS = {  # for one object, and for several
 class DiffOptions:
     """The values of the arguments and options of the command."""
 
-    controller: Source
+    controller: ModuleLocation
     objects: tuple[str, ...]
     name: str | None
     namespaces: tuple[str, ...]
@@ -223,7 +223,7 @@ def _change_lines(change: "Change") -> Iterator[str]:
             yield click.style(f"      {line}", fg={"-": "red", "+": "green"}.get(line[0]))
 
 
-def _field_lines(field: "Field") -> list[str]:
+def _field_lines(field: "FieldChange") -> list[str]:
     old, new = _lines(field.old), _lines(field.new)
     if old == new or not (old and new):  # hidden values look the same
         return [*(f"- {line}" for line in old), *(f"+ {line}" for line in new)]

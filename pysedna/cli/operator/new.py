@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from pysedna.cli.common import Failure
-from pysedna.cli.operator.controller_module import Source
+from pysedna.cli.operator.controller_module import ModuleLocation
 from pysedna.cli.operator.manifests import DEFAULT_FOLDER, folder, generate
 
 TEMPLATE = Path(__file__).parent / "project"
@@ -43,7 +43,7 @@ def command(name: str) -> None:
             text = (TEMPLATE / file.lstrip(".")).read_text()  # hidden files get lost in copies and builds
             (target / file).write_text(text.replace("PROJECT", name).replace("PACKAGE", package))
     (directory / "src" / package / "__init__.py").touch()
-    source = Source(f"{package}.controller", directory)
+    source = ModuleLocation(f"{package}.controller", directory)
     sys.dont_write_bytecode = True  # leave no __pycache__ in the project
     manifests = directory / DEFAULT_FOLDER
     files, _, _ = generate(source, manifests, {"name": name})

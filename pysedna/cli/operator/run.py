@@ -24,7 +24,7 @@ from pysedna.cli.common import (
     set_up_logging,
 )
 from pysedna.cli.manager_options import ManagerOptions, manager_options, subdomain
-from pysedna.cli.operator.controller_module import ControllerModule, Source, file_or_module
+from pysedna.cli.operator.controller_module import ControllerModule, ModuleLocation, file_or_module
 
 if TYPE_CHECKING:
     from informers import Client
@@ -39,7 +39,7 @@ _log = logging.getLogger(__name__)
 class RunOptions(ManagerOptions):
     """The values of all options of the command. With --reload, each new process gets a copy."""
 
-    controller: Source
+    controller: ModuleLocation
     local: bool
     control_plane: ControlPlaneName
     install_crds: bool

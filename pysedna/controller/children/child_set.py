@@ -310,7 +310,7 @@ class ChildSet:
         value = secrets.record(self.owner, outcomes, is_complete=self.is_complete)
         self.writer.annotate_owner(secrets.annotation(self.owner), value)
 
-    def record_jobs(self, runs: dict[str, jobs.Run]) -> None:
+    def record_jobs(self, runs: dict[str, jobs.CompletedJob]) -> None:
         if runs != jobs.record(self.owner):
             metadata = {"uid": self.owner.obj.uid, "annotations": {jobs.annotation(self.owner): jobs.encode(runs)}}
             self.writer.change_owner(lambda resource, owner: resource.patch(owner.key, {"metadata": metadata}))

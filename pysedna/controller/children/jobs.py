@@ -22,7 +22,7 @@ TTL = "ttlSecondsAfterFinished"
 _WITHHELD = "pysedna.io/ttl-seconds-after-finished"
 
 
-class Run(NamedTuple):
+class CompletedJob(NamedTuple):
     """A Job that has completed. `digest` is that of `run_digest`."""
 
     digest: str
@@ -58,25 +58,25 @@ def annotation(owner: Owner) -> str:
     return COMPLETED + owner.reconciler
 
 
-def record(owner: Owner) -> Mapping[str, Run]:
+def record(owner: Owner) -> Mapping[str, CompletedJob]:
     """Return the completed Jobs of `owner`, by key."""
     return _decode(owner.obj.annotations.get(annotation(owner), "{}"))
 
 
 @lru_cache(maxsize=16)  # a reconcile asks for each of its Jobs
-def _decode(text: str) -> Mapping[str, Run]:
+def _decode(text: str) -> Mapping[str, CompletedJob]:
     try:
-        return msgspec.json.decode(text, type=dict[str, Run])
+        return msgspec.json.decode(text, type=dict[str, CompletedJob])
     except msgspec.DecodeError:
         return {}
 
 
-def encode(runs: dict[str, Run]) -> str | None:
+def encode(runs: dict[str, CompletedJob]) -> str | None:
     """Return the value of the annotation; None removes it."""
     return msgspec.json.encode(runs, order="sorted").decode() if runs else None
 
 
-def stand_in(manifest: Json, run: Run) -> Object:
+def stand_in(manifest: Json, run: CompletedJob) -> Object:
     """Return what a reconcile sees of a completed Job that no longer exists."""
     status = {"succeeded": 1, "conditions": [{"type": "Complete", "status": "True"}]}
     return Object.from_dict(manifest | {"metadata": manifest["metadata"] | {"uid": run.uid}, "status": status})

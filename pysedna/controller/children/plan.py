@@ -229,19 +229,19 @@ def needs_finalizer(owner: Owner, desired: Desired) -> bool:
     return not owner.can_be_referenced(desired.id.key.namespace) and _retention(desired, None) is not Retention.KEEP
 
 
-def completed_run(owner: Owner, desired: Desired) -> jobs.Run | None:
+def completed_run(owner: Owner, desired: Desired) -> jobs.CompletedJob | None:
     """Return the record of `desired`, if it is a Job that has completed."""
     run = jobs.record(owner).get(str(desired.id.key)) if desired.id[:2] == jobs.JOB else None
     return run if run and run.digest == jobs.run_digest(desired.manifest, owner, update=desired.owns.update) else None
 
 
-def new_run(owner: Owner, desired: Desired, stored: Object) -> jobs.Run | None:
+def new_run(owner: Owner, desired: Desired, stored: Object) -> jobs.CompletedJob | None:
     """Return the record for `desired`, if `stored` is that Job and has completed."""
     if desired.id[:2] != jobs.JOB or desired.read or marks.relation(stored, owner) is not Relation.OWN:
         return None
     is_current = not desired.owns.update or stored.annotations.get(marks.DIGEST) == desired.digest
     digest = jobs.run_digest(desired.manifest, owner, update=desired.owns.update)
-    return jobs.Run(digest, stored.uid) if is_current and jobs.has_ended(stored, "Complete") else None
+    return jobs.CompletedJob(digest, stored.uid) if is_current and jobs.has_ended(stored, "Complete") else None
 
 
 def body_of(owner: Owner, desired: Desired, stored: Object | None) -> Json:

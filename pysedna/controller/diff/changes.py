@@ -11,7 +11,7 @@ from pysedna.controller.children import marks
 from pysedna.controller.children.jobs import JOB
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.diff.effects import Effect, effects, replacement_of
-from pysedna.controller.diff.recording import Entry
+from pysedna.controller.diff.recording import RecordedObject
 
 Redact = Callable[[str], str]
 
@@ -21,7 +21,7 @@ _JOB_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid", "job-name
 
 
 @dataclass(frozen=True, slots=True)
-class Field:
+class FieldChange:
     """A value that changes. None if it is not set. The path names list items, as in ``spec.ports[http].port``."""
 
     path: str
@@ -42,11 +42,11 @@ class Change:
     namespace: str
     name: str
     effects: tuple[Effect, ...] = ()
-    fields: tuple[Field, ...] = ()
+    fields: tuple[FieldChange, ...] = ()
     reason: str = ""
 
 
-def change_of(child: ChildId, entry: Entry, redact: Redact) -> Change | None:
+def change_of(child: ChildId, entry: RecordedObject, redact: Redact) -> Change | None:
     """Return the change in `entry`; None if only the status or our own marks would change."""
     change = Change("change", child.kind, *child.key, tuple(effects(child, entry)))
     if entry.after is None:
@@ -62,9 +62,9 @@ def change_of(child: ChildId, entry: Entry, redact: Redact) -> Change | None:
     return change if change.fields else None
 
 
-def refusal_of(child: ChildId, entry: Entry | None, reason: str, redact: Redact) -> Change:
+def refusal_of(child: ChildId, entry: RecordedObject | None, reason: str, redact: Redact) -> Change:
     """Return the change for a write that was refused. `entry` has its manifest, if it was sent."""
-    found: Iterator[Field] = iter(())
+    found: Iterator[FieldChange] = iter(())
     if entry is not None and entry.before is not None and entry.after is not None:
         found = differences(_visible(child, entry.before, is_new=True), _visible(child, entry.after, is_new=True))
     # A manifest lacks the defaults, which would look removed.
@@ -72,7 +72,7 @@ def refusal_of(child: ChildId, entry: Entry | None, reason: str, redact: Redact)
     return Change("refused", child.kind, *child.key, fields=fields, reason=redact(reason))
 
 
-def differences(old: Any, new: Any, path: str = "") -> Iterator[Field]:
+def differences(old: Any, new: Any, path: str = "") -> Iterator[FieldChange]:
     """Yield the smallest parts in which two values differ."""
     if isinstance(old, dict) and isinstance(new, dict):
         for name in sorted(old.keys() | new.keys()):
@@ -83,9 +83,9 @@ def differences(old: Any, new: Any, path: str = "") -> Iterator[Field]:
             yield from differences(before.get(name), after.get(name), f"{path}[{name}]")
         order = [name for name in before if name in after], [name for name in after if name in before]
         if order[0] != order[1]:  # another order of env restarts the pods too
-            yield Field(f"{path} (order)", *order)
+            yield FieldChange(f"{path} (order)", *order)
     elif old != new:
-        yield Field(path, old, new)
+        yield FieldChange(path, old, new)
 
 
 def _items(value: Any) -> dict[Any, Any]:
@@ -128,7 +128,7 @@ def _stable_name(metadata: Json) -> str:
     return f"{metadata['generateName']}*" if metadata.get("generateName") else metadata["name"]
 
 
-def _hide(child: ChildId, field: Field, redact: Redact) -> Field:
+def _hide(child: ChildId, field: FieldChange, redact: Redact) -> FieldChange:
     # Some tools copy a whole Secret into one of its annotations.
     is_secret = child[:2] == ("", "Secret") and field.path.startswith(("data", "stringData", "metadata.annotations"))
 
@@ -141,4 +141,4 @@ def _hide(child: ChildId, field: Field, redact: Redact) -> Field:
             return _HIDDEN
         return redact(value) if isinstance(value, str) else value
 
-    return Field(redact(field.path), hide(field.old), hide(field.new))
+    return FieldChange(redact(field.path), hide(field.old), hide(field.new))

@@ -25,7 +25,7 @@ from informers import (
 from informers.rest import Backend, Command, ObjectDecoder, Request, yaml_safe
 from pysedna.controller.children import fields
 from pysedna.controller.children.marks import ChildId
-from pysedna.controller.diff.recording import NEW_VERSION, Entry, Recording, applied
+from pysedna.controller.diff.recording import NEW_VERSION, RecordedObject, Recording, applied
 from pysedna.controller.helpers.changes import merge_patch, rebase
 from pysedna.controller.loop.seen_secrets import SECRET
 
@@ -145,7 +145,7 @@ class DryRunBackend:
     def _write(self, request: Request, timeout: float | None) -> Json:
         recording, body = self._dry_run.recording, _body(request)
         self._admit(request)  # refuse it even if we would answer it ourselves
-        entry = self._entry(request) or Entry(stored := self._stored(request, timeout), stored)
+        entry = self._entry(request) or RecordedObject(stored := self._stored(request, timeout), stored)
         metadata = body.get("preconditions") or body.get("metadata") or {}
         if entry.before is not None and metadata.get("resourceVersion") == NEW_VERSION:
             metadata["resourceVersion"] = entry.before["metadata"]["resourceVersion"]
@@ -169,7 +169,7 @@ class DryRunBackend:
                 entry.update(self._update(request, entry, timeout))
         except ApiError as error:
             if request.key is not None:
-                recording.rejected[_id(request)] = Entry(entry.before, body)
+                recording.rejected[_id(request)] = RecordedObject(entry.before, body)
                 if isinstance(error, ConflictError) and not entry.is_new:
                     recording.entries.pop(_id(request), None)  # it is out of date, and the caller starts over
             raise
@@ -179,7 +179,7 @@ class DryRunBackend:
             recording.entries[ChildId(request.info.group, request.info.kind, obj.key)] = entry
         return entry.after or _DELETED
 
-    def _create(self, request: Request, entry: Entry, timeout: float | None) -> Json:
+    def _create(self, request: Request, entry: RecordedObject, timeout: float | None) -> Json:
         """Return the new object. If the server cannot tell its defaults yet, return the manifest."""
         body, recording = _body(request), self._dry_run.recording
         body["metadata"] = body.get("metadata", {}) | {"resourceVersion": ""}
@@ -203,7 +203,7 @@ class DryRunBackend:
             return result
         return body | {"metadata": body["metadata"] | {"uid": str(uuid.uuid4())}}
 
-    def _update(self, request: Request, entry: Entry, timeout: float | None) -> Json:
+    def _update(self, request: Request, entry: RecordedObject, timeout: float | None) -> Json:
         before, after, manager = entry.before or {}, entry.after or {}, request.query.get("fieldManager", "")
         ours = fields.applied(after, manager) if request.verb == "apply" and entry.before else None
         if ours is None or ours == fields.applied(before, manager):
@@ -214,7 +214,7 @@ class DryRunBackend:
         request = replace(request, verb="patch", content_type=_MERGE_PATCH, query={"fieldManager": manager})
         return self._fetch(_with_body(request, patch), timeout)
 
-    def _entry(self, request: Request) -> Entry | None:
+    def _entry(self, request: Request) -> RecordedObject | None:
         return None if request.key is None else self._dry_run.recording.entries.get(_id(request))
 
     def _stored(self, request: Request, timeout: float | None) -> Json | None:

@@ -10,7 +10,7 @@ from pysedna.controller.children.jobs import JOB
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.replacement import Replacement, replacement
 from pysedna.controller.children.retention import DATA, runs_pods
-from pysedna.controller.diff.recording import Entry
+from pysedna.controller.diff.recording import RecordedObject
 
 _ROLLING = ("DaemonSet", "Deployment", "StatefulSet")
 
@@ -30,7 +30,7 @@ class Effect(enum.StrEnum):
 HARMLESS = (Effect.KEEP, Effect.KEEP_CLAIMS)
 
 
-def effects(child: ChildId, entry: Entry) -> Iterator[Effect]:
+def effects(child: ChildId, entry: RecordedObject) -> Iterator[Effect]:
     """Yield the effects of the change in `entry`."""
     if child[:2] == JOB and entry.is_new and entry.after is not None:
         yield Effect.RUN if entry.before is None else Effect.RUN_AGAIN
@@ -54,7 +54,7 @@ def _of_update(kind: str, old: Json, new: Json) -> Iterator[Effect]:
             yield Effect.DELETE_DATA
 
 
-def _of_deletion(entry: Entry, old: Json, new: Json) -> Iterator[Effect]:
+def _of_deletion(entry: RecordedObject, old: Json, new: Json) -> Iterator[Effect]:
     is_orphaning = entry.propagation == "Orphan"
     if is_orphaning and (entry.after is None or replacement_of(entry).outcome == "pods adopted"):
         yield from [*_of_update("StatefulSet", old, new or old)] or [Effect.KEEP]
@@ -67,7 +67,7 @@ def _of_deletion(entry: Entry, old: Json, new: Json) -> Iterator[Effect]:
             yield Effect.KEEP_CLAIMS
 
 
-def replacement_of(entry: Entry) -> Replacement:
+def replacement_of(entry: RecordedObject) -> Replacement:
     """Return what it does to replace the stored object of `entry`."""
     return replacement(Object.from_dict(entry.before or {}), entry.after or {})
 

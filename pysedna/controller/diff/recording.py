@@ -21,7 +21,7 @@ NEW_VERSION = "new"  # the resourceVersion of a changed object. A dry run return
 
 
 @dataclass(slots=True)
-class Entry:
+class RecordedObject:
     """An object as it is stored, and as it would be. None if it does not exist.
 
     :param is_deleted: whether the stored object would be deleted. `after` is then its replacement
@@ -58,8 +58,8 @@ class Recording:
     :param refusals: what we did not let the function do
     """
 
-    entries: dict[ChildId, Entry] = field(default_factory=dict)
-    rejected: dict[ChildId, Entry] = field(default_factory=dict)
+    entries: dict[ChildId, RecordedObject] = field(default_factory=dict)
+    rejected: dict[ChildId, RecordedObject] = field(default_factory=dict)
     refusals: list[str] = field(default_factory=list)
     secrets: SeenSecrets = field(default_factory=SeenSecrets)
 

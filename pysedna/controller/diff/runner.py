@@ -21,7 +21,7 @@ from pysedna.controller.children.result import first_unready
 from pysedna.controller.diff.changes import Change, Redact, change_of, refusal_of
 from pysedna.controller.diff.dry_run import DryRun
 from pysedna.controller.diff.guard import WITHOUT_FLAG
-from pysedna.controller.diff.recording import NEW_VERSION, Entry, Recording
+from pysedna.controller.diff.recording import NEW_VERSION, RecordedObject, Recording
 from pysedna.controller.diff.report import Preview
 from pysedna.controller.errors import ControllerError
 from pysedna.controller.loop.attempt import Attempt
@@ -165,7 +165,7 @@ def _with_recording(preview: Preview, recording: Recording, redact: Redact) -> P
     return replace(preview, changes=tuple(changes), error=redact(error))
 
 
-def _is_shown(child: ChildId, entry: Entry) -> bool:
+def _is_shown(child: ChildId, entry: RecordedObject) -> bool:
     """Leave out Events, and the pods that are held only until their StatefulSet has been replaced."""
     is_held = child.kind == "Pod" and marks.HELD_FOR in (entry.after or {}).get("metadata", {}).get("labels", {})
     return child[:2] not in _EVENTS and not is_held

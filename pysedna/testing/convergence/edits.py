@@ -25,7 +25,7 @@ _TYPES = {bool: "boolean", int: "integer", float: "number", str: "string", list:
 Path = tuple[str | int, ...]
 
 
-class Field(NamedTuple):
+class EditedField(NamedTuple):
     """A place in an object. `missing` counts the levels of its path that the object lacks."""
 
     path: Path
@@ -45,10 +45,10 @@ class Field(NamedTuple):
         return self.schema.get("default") if self.value is ABSENT else self.value
 
 
-def fields(obj: Json, schema: Json) -> Iterator[Field]:
+def fields(obj: Json, schema: Json) -> Iterator[EditedField]:
     """Yield the fields of the spec and its like: those that `obj` has or could have, and then the deeper ones."""
-    roots = [field for field in _parts(Field((), schema, obj, False, 0)) if field.path[0] not in _NOT_EDITED]
-    queues: list[deque[Field]] = [deque(roots), *(deque() for _ in range(_DEPTH))]
+    roots = [field for field in _parts(EditedField((), schema, obj, False, 0)) if field.path[0] not in _NOT_EDITED]
+    queues: list[deque[EditedField]] = [deque(roots), *(deque() for _ in range(_DEPTH))]
     for queue in queues:
         while queue:
             field = queue.popleft()
@@ -60,25 +60,25 @@ def fields(obj: Json, schema: Json) -> Iterator[Field]:
                     queues[part.missing].append(part)
 
 
-def _parts(field: Field) -> Iterator[Field]:
+def _parts(field: EditedField) -> Iterator[EditedField]:
     path, schema, value, _, missing = field
     if isinstance(value, list) and value:
-        yield Field((*path, 0), schema.get("items", {}), value[0], False, missing)
+        yield EditedField((*path, 0), schema.get("items", {}), value[0], False, missing)
     elif "properties" in schema.get("items", ()):
-        yield from _parts(Field((*path, 0), schema["items"], ABSENT, False, max(missing, 1)))
+        yield from _parts(EditedField((*path, 0), schema["items"], ABSENT, False, max(missing, 1)))
     known, present = schema.get("properties", {}), value if isinstance(value, dict) else {}
     if isinstance(values := schema.get("additionalProperties"), dict):
         for key in [*present][:1] if "properties" in values else ():
-            yield from _parts(Field((*path, key), values, present[key], False, missing))
+            yield from _parts(EditedField((*path, key), values, present[key], False, missing))
         return
     for name in known | (present if schema.get(PRESERVE) or not known else {}):
         optional = name in known and name not in schema.get("required", ())
-        yield Field(
+        yield EditedField(
             (*path, name), known.get(name, {}), present.get(name, ABSENT), optional, missing + (name not in present)
         )
 
 
-def changes(field: Field, texts: Sequence[str] = ()) -> list[list[Any]]:
+def changes(field: EditedField, texts: Sequence[str] = ()) -> list[list[Any]]:
     """Return the ways to change a field. Each is a list of values, of which the first that is accepted will do.
 
     :param texts: the only strings to use for new values

@@ -17,7 +17,7 @@ from pysedna.controller import TemporaryError, TerminalError
 from pysedna.testing.apiserver.workloads import BROKEN
 from pysedna.testing.convergence import edits, history, states
 from pysedna.testing.convergence.judge import Problem, difference, report, stale_pod
-from pysedna.testing.convergence.scenario import Fault, Run, Scenario, Step
+from pysedna.testing.convergence.scenario import Fault, Scenario, ScenarioRun, Step
 from pysedna.testing.convergence.search import Reference, Search
 from pysedna.testing.fake.client import FakeClient
 
@@ -126,7 +126,7 @@ class Explorer:
                 raise report(run, Problem(step, stale), 'If it reloads the files, pass skip=["stale-config"].')
         return reference
 
-    def _edit(self, base: Json, field: edits.Field) -> Iterator[Case]:
+    def _edit(self, base: Json, field: edits.EditedField) -> Iterator[Case]:
         search, coverage, name = self._search, self._search.coverage, field.name
         if search.skips(f"edit:{name}"):
             return
@@ -152,15 +152,15 @@ class Explorer:
         if not is_group and name not in coverage.fields and name not in coverage.fields_left_out:
             coverage.fields_left_out.append(name)
 
-    def _references(self, field: edits.Field) -> list[Any]:
+    def _references(self, field: edits.EditedField) -> list[Any]:
         """Return values that name one of the inputs, in case the controller refuses a made-up name."""
         names = sorted({_key(obj).name for obj, _ in self._inputs} - edits.texts_in(field.current))
         ways = edits.changes(field, names) if names else []
         return [value for way in ways for value in way if edits.texts_in(value) & {*names}]
 
     def _choose(
-        self, base: Json, field: edits.Field, candidates: list[tuple[Any, Json]]
-    ) -> tuple[Any, Json, Run] | None:
+        self, base: Json, field: edits.EditedField, candidates: list[tuple[Any, Json]]
+    ) -> tuple[Any, Json, ScenarioRun] | None:
         """Return the first candidate that the controller accepts, or else the first that the server does."""
         refused = None
         for value, edited in candidates:
@@ -185,7 +185,9 @@ class Explorer:
             self._note_refusal(field.name, describe_exception(error))
         return refused
 
-    def _edit_and_revert(self, base: Json, field: edits.Field, value: Any, edited: Json, *, is_good: bool) -> Case:
+    def _edit_and_revert(
+        self, base: Json, field: edits.EditedField, value: Any, edited: Json, *, is_good: bool
+    ) -> Case:
         self._counts[field.name] += 1
         steps = [self._create(base), _update(_title(field.name, value), edited), _update("take that back", base)]
         scenario = self._with(f"edit:{field.name}:{self._counts[field.name]}", steps)
@@ -193,7 +195,7 @@ class Explorer:
             return Case(scenario, (None, edited, base))
         return Case(replace(scenario, tolerated=_REFUSALS), (None, None, base))
 
-    def _with_option(self, full: Json, field: edits.Field, edited: Json | None) -> Json:
+    def _with_option(self, full: Json, field: edits.EditedField, edited: Json | None) -> Json:
         """Return `full` with the value that `edited` has in `field`, if that sets an option and is accepted."""
         if (value := states.value_at(edited, field.path)) is None or states.value_at(full, field.path):
             return full
@@ -221,7 +223,7 @@ class Explorer:
         else:
             self._warn(created.run, f"{text}, the example fails ({reason[:_SHOWN]})")
 
-    def _warn(self, run: Run, text: str) -> None:
+    def _warn(self, run: ScenarioRun, text: str) -> None:
         name = run.scenario.name.rpartition(":")[0] or run.scenario.name
         steps = ", ".join(step_record.title for step_record in run.step_records[1:])
         advice = f' If that is intended, pass skip=["{name}"].' if name.startswith("edit:") else ""
@@ -242,7 +244,7 @@ class Explorer:
             self._created[text] = None if run.has_failed_step else self._search.accept(run)
         return self._created[text]
 
-    def _run_of(self, obj: Json) -> Run:
+    def _run_of(self, obj: Json) -> ScenarioRun:
         created = self._create_directly(obj)
         assert created is not None
         return created.run
@@ -372,5 +374,5 @@ def _show(value: object, limit: int = _SHOWN) -> str:
     return text if len(text) <= limit else f"{text[:limit]}..."
 
 
-def _pods(run: Run) -> list[Any]:
+def _pods(run: ScenarioRun) -> list[Any]:
     return [obj["spec"] for obj in run.step_records[1].versions if obj["kind"] == "Pod"]

@@ -10,7 +10,7 @@ from itertools import groupby, pairwise
 from typing import NamedTuple
 
 from pysedna.testing.convergence import history, states
-from pysedna.testing.convergence.scenario import Run, StepRecord
+from pysedna.testing.convergence.scenario import ScenarioRun, StepRecord
 
 _CONTEXT = 8  # lines of a log around a fault, and at both ends of a step
 _DISTURBANCES = ("recreate", "delete-child", "edit-child")  # a controller may have to replace things after these
@@ -25,7 +25,10 @@ class Problem(NamedTuple):
 
 
 def problem_of(
-    run: Run, reference: Run, random: Collection[states.Place] = (), records: Collection[history.Path] = ()
+    run: ScenarioRun,
+    reference: ScenarioRun,
+    random: Collection[states.Place] = (),
+    records: Collection[history.Path] = (),
 ) -> Problem | None:
     """Return the first way in which `run` is worse than `reference`.
 
@@ -90,7 +93,7 @@ def _lost_in_restore(expected: StepRecord, actual: StepRecord) -> list[str]:
     return [f"- {name}" for name in gone] + [f"+ {name} is not ready: {actual.unready[name]}" for name in unready]
 
 
-def _damage(run: Run, reference: Run, step: int, random: Collection[states.Place]) -> str | None:
+def _damage(run: ScenarioRun, reference: ScenarioRun, step: int, random: Collection[states.Place]) -> str | None:
     mine, theirs = run.step_records[: step + 1], reference.step_records[: step + 1]
     present, usual = dict(theirs[-1].state or ()), _deletions(theirs)
     for name in _deletions(mine) - usual:
@@ -125,7 +128,7 @@ def _overwritten(step_records: Sequence[StepRecord], places: Collection[states.P
     return counts
 
 
-def report(run: Run, problem: Problem, advice: str = "") -> AssertionError:
+def report(run: ScenarioRun, problem: Problem, advice: str = "") -> AssertionError:
     """Return the failure, which lists the steps of `run`. By default, `advice` names what to ignore or skip."""
     causes = " and ".join(f"{fault.describe()} (step {fault.step})" for fault in run.faults)
     lines = [f"no convergence if {causes}" if causes else "no convergence, even without faults", ""]
@@ -143,7 +146,7 @@ def report(run: Run, problem: Problem, advice: str = "") -> AssertionError:
     return failure
 
 
-def _advice(run: Run, problem: Problem) -> str:
+def _advice(run: ScenarioRun, problem: Problem) -> str:
     ignore = states.patterns(problem.text.splitlines())
     options = [f"ignore={json.dumps(ignore)}"] if ignore else []
     if run.faults:

@@ -139,7 +139,7 @@ class Raised(NamedTuple):
 
 
 @dataclass
-class Run:
+class ScenarioRun:
     """The record of one run. A `violation` has ended it in its last step."""
 
     scenario: Scenario

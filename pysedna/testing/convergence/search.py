@@ -12,7 +12,7 @@ from informers.support import describe_exception
 from pysedna.testing.convergence import history, states
 from pysedna.testing.convergence.coverage import Coverage
 from pysedna.testing.convergence.judge import Problem, problem_of, report
-from pysedna.testing.convergence.scenario import FAULTS, Fault, Run, Scenario
+from pysedna.testing.convergence.scenario import FAULTS, Fault, Scenario, ScenarioRun
 from pysedna.testing.convergence.simulation import play
 
 _COMBINED_FAULTS = 4
@@ -24,7 +24,7 @@ _RANDOM_RUNS = 12  # without faults, so that even a choice between two values is
 class Reference:
     """A run without faults. Once it is calibrated, its states have wildcards for the values that vary by chance."""
 
-    def __init__(self, run: Run) -> None:
+    def __init__(self, run: ScenarioRun) -> None:
         self.run = run
         self.is_calibrated = False
         self.random: set[states.Place] = set()
@@ -32,7 +32,7 @@ class Reference:
 
 
 class Search:
-    """All methods that judge raise AssertionError. `budget` is in the unit of `Run.cost`.
+    """All methods that judge raise AssertionError. `budget` is in the unit of `ScenarioRun.cost`.
 
     :param replayed: the name of the scenario and the faults of the one run that may log
     """
@@ -53,7 +53,7 @@ class Search:
         """Whether `skip` has a pattern for a check, fault or edit, or for the start of its name."""
         return any(fnmatchcase(name, text + rest) for text in self._skip for rest in ("", ":*", ".*"))
 
-    def play(self, scenario: Scenario, faults: Sequence[Fault] = (), **options: Any) -> Run:
+    def play(self, scenario: Scenario, faults: Sequence[Fault] = (), **options: Any) -> ScenarioRun:
         """Play a run, and pay for it."""
         is_replay = not options and self._replayed == (scenario.name, [*faults])
         self.has_replayed |= is_replay
@@ -71,7 +71,7 @@ class Search:
             self.warnings.setdefault(line, f"{run.step_records[step].title}: the controller raised {text}. {advice}")
         return run
 
-    def accept(self, run: Run) -> Reference:
+    def accept(self, run: ScenarioRun) -> Reference:
         """Judge a run without faults by itself, and return it as a reference."""
         if problem := problem_of(run, run):
             raise report(run, problem)
@@ -102,7 +102,7 @@ class Search:
         if has_outside and (used := self.play(scenario, used=True)).external == run.external:
             _generalize(run, used)
 
-    def judge(self, run: Run, reference: Reference) -> AssertionError | None:
+    def judge(self, run: ScenarioRun, reference: Reference) -> AssertionError | None:
         """Return the failure of a run with faults, if it has one."""
         self.calibrate(reference)
         self.coverage.faults.update(fault.name for fault in run.faults[:1])
@@ -121,12 +121,12 @@ class Search:
                 if not any(self.skips(str(each)) for each in faults):
                     self._check(reference, [fault, *faults])
 
-    def _check(self, reference: Reference, faults: Sequence[Fault]) -> Run:
+    def _check(self, reference: Reference, faults: Sequence[Fault]) -> ScenarioRun:
         if failure := self.judge(run := self.play(reference.run.scenario, faults), reference):
             raise failure
         return run
 
-    def _follow_ups(self, run: Run) -> Iterator[list[Fault]]:
+    def _follow_ups(self, run: ScenarioRun) -> Iterator[list[Fault]]:
         """Yield what to combine with the fault of `run`, since the run without faults never gets to that situation."""
         (first,) = run.faults
         possible = [each for each in run.possible if each.step == first.step and not each.extended]
@@ -189,7 +189,7 @@ class Search:
             raise failure
 
 
-def _context(fault: Fault, run: Run, *, exact: bool) -> object:
+def _context(fault: Fault, run: ScenarioRun, *, exact: bool) -> object:
     """Return the writes of the steps that a fault affects. Unless `exact`, only whether it ends in a deletion."""
     if fault.name == "lag":  # a relist keeps the cache just as stale, so once per kind is enough
         return None
@@ -199,7 +199,7 @@ def _context(fault: Fault, run: Run, *, exact: bool) -> object:
     return any(line.startswith("delete ") for line in step_records[-1].inputs)
 
 
-def _has_effect(fault: Fault, run: Run) -> bool:
+def _has_effect(fault: Fault, run: ScenarioRun) -> bool:
     step_record = run.step_records[fault.step]
     if fault.name in _DELETIONS:  # the object stays for a moment, so the same step could not create it again
         return all(line.startswith("delete ") for line in step_record.inputs)
@@ -207,7 +207,7 @@ def _has_effect(fault: Fault, run: Run) -> bool:
     return fault.name not in ("lag", "relist") or any(obj["kind"] == fault.target for obj in step_record.versions)
 
 
-def _generalize(reference: Run, second: Run) -> None:
+def _generalize(reference: ScenarioRun, second: ScenarioRun) -> None:
     """Put wildcards into the states of `reference`. Raises AssertionError if the runs differ in more than values."""
     for step_record, other in zip(reference.step_records, second.step_records, strict=False):
         if step_record.state is not None and other.state is not None:

@@ -35,7 +35,7 @@ from pysedna.controller.loop.request_pool import Task, one_by_one
 from pysedna.controller.manager.own_crds import own_crds
 from pysedna.testing.convergence import logged, outside, states, survey
 from pysedna.testing.convergence.process import Connection, Crash, Process, user_line
-from pysedna.testing.convergence.scenario import Fault, Raised, Run, Scenario, StepRecord, Violation
+from pysedna.testing.convergence.scenario import Fault, Raised, Scenario, ScenarioRun, StepRecord, Violation
 from pysedna.testing.convergence.world import Record, SimulatedClock, World
 from pysedna.testing.fake.client import FakeClient
 
@@ -84,7 +84,7 @@ def play(
     used: bool = False,
     seed: int = 0,
     silent: bool = True,
-) -> Run:
+) -> ScenarioRun:
     """Play the steps.
 
     :param shifted: all times, uids, resource versions and generated names are different
@@ -112,7 +112,7 @@ class _Simulation:
         self._clock = clock
         self._pause = 2.0 if shifted else 1.0  # before each step
         external = states.snapshot([], scenario.external and scenario.external(), scenario.ignore)
-        self._run = Run(scenario, faults, external, [StepRecord("Start")])
+        self._run = ScenarioRun(scenario, faults, external, [StepRecord("Start")])
         self._world = World(scenario, clock, self._run.step_records)
         self._store = self._world.server.store
         if shifted:
@@ -129,12 +129,12 @@ class _Simulation:
         self._invalid: list[Exception] = []  # the answer to the last write, if the server found it invalid
         self._down = self._may_overlap = self._is_calling = False
 
-    def play(self, silent: bool, *, then_delete: bool = False) -> Run:
+    def play(self, silent: bool, *, then_delete: bool = False) -> ScenarioRun:
         with logged.intercepted(self._note_logged, silent=silent):
             self._process = self._start()
             return self._play_steps(then_delete)
 
-    def _play_steps(self, then_delete: bool) -> Run:
+    def _play_steps(self, then_delete: bool) -> ScenarioRun:
         random_state = random.getstate()
         try:
             with outside.intercepted(self._scenario.services, self._call):

@@ -8,9 +8,9 @@ import pytest
 from informers import ObjectKey
 from pysedna.cli.operator.diff import render
 from pysedna.controller.children.marks import ChildId
-from pysedna.controller.diff.changes import Change, Field, change_of, differences
+from pysedna.controller.diff.changes import Change, FieldChange, change_of, differences
 from pysedna.controller.diff.effects import Effect, effects
-from pysedna.controller.diff.recording import Entry, applied
+from pysedna.controller.diff.recording import RecordedObject, applied
 from pysedna.controller.diff.report import Preview, group, summarize
 
 KEY = ObjectKey("default", "a")
@@ -31,7 +31,7 @@ CLAIMS = OLD | {"volumeClaimTemplates": [{}], "persistentVolumeClaimRetentionPol
     ],
 )
 def test_a_difference_is_the_smallest_part_that_has_changed(old: Any, new: Any, expected: list[Any]) -> None:
-    assert [*differences(old, new)] == [Field(*each) for each in expected]
+    assert [*differences(old, new)] == [FieldChange(*each) for each in expected]
 
 
 @pytest.mark.parametrize(
@@ -54,14 +54,14 @@ def test_a_difference_is_the_smallest_part_that_has_changed(old: Any, new: Any, 
 )
 def test_effects(kind: str, old: Any, new: Any, is_deleted: bool, expected: list[Effect]) -> None:
     before, after = (None if spec is None else {"spec": spec} for spec in (old, new))
-    assert [*effects(ChildId(*kind.split("/"), KEY), Entry(before, after, is_deleted))] == expected  # type: ignore[call-arg]
+    assert [*effects(ChildId(*kind.split("/"), KEY), RecordedObject(before, after, is_deleted))] == expected  # type: ignore[call-arg]
 
 
 @pytest.mark.parametrize("before", [None, {"metadata": {"name": "a"}}], ids=["created", "changed"])
 def test_a_secret_shows_only_its_keys_even_in_its_annotations(before: Any) -> None:
     copies = {"kubectl.kubernetes.io/last-applied-configuration": "hunter", "example.com/original": "hunter"}
     after = {"metadata": {"name": "a", "annotations": copies}, "data": {"pin": "hunter"}, "stringData": {"b": "hunter"}}
-    text = repr(change_of(ChildId("", "Secret", KEY), Entry(before, after), str))
+    text = repr(change_of(ChildId("", "Secret", KEY), RecordedObject(before, after), str))
     assert "pin" in text
     assert "hunter" not in text
 
@@ -74,7 +74,7 @@ def test_an_apply_removes_only_what_nobody_else_manages() -> None:
 
 
 def shop(name: str, image: str = "db:2", **options: Any) -> Preview:
-    fields = (Field("image", "db:1", image), Field("host", None, f"{name}-db.ns-{name}"))
+    fields = (FieldChange("image", "db:1", image), FieldChange("host", None, f"{name}-db.ns-{name}"))
     change = Change("change", "StatefulSet", f"ns-{name}", f"{name}-db", (Effect.RESTART,), fields)
     return Preview("Shop", f"ns-{name}", name, changes=(change,), **options)
 
@@ -100,7 +100,7 @@ def test_exit_codes(preview: Preview, code: int) -> None:
 
 def test_the_text_begins_with_the_warnings_and_shows_the_changed_lines_of_a_file() -> None:
     old = "\n".join("abcdefg")
-    change = Change("change", "ConfigMap", "", "a", fields=(Field("data.file", old, old.replace("f", "F")),))
+    change = Change("change", "ConfigMap", "", "a", fields=(FieldChange("data.file", old, old.replace("f", "F")),))
     previews = [Preview("Shop", "", name, name == "b", (change,)) for name in "xb"]
     assert click.unstyle("\n".join(render(previews, ["another name"], summarize(previews)))).splitlines() == [
         *("warning: another name", "", "Shop x", "  the same for b (paused)", "  change ConfigMap a", "    data.file"),
@@ -113,6 +113,8 @@ def test_the_text_begins_with_the_warnings_and_shows_the_changed_lines_of_a_file
     [("a\n", ["  a", "+ "]), ("a\r", ["- a", r"+ 'a\r'"]), ("\x1b[2J", ["- a", r"+ '\x1b[2J'"])],
 )
 def test_invisible_characters_are_shown_and_do_not_reach_the_terminal(new: str, expected: list[str]) -> None:
-    previews = [Preview("Shop", "", "a", changes=(Change("change", "Job", "", "a", fields=(Field("x", "a", new),)),))]
+    previews = [
+        Preview("Shop", "", "a", changes=(Change("change", "Job", "", "a", fields=(FieldChange("x", "a", new),)),))
+    ]
     lines = [click.unstyle(line).removeprefix(" " * 6) for line in render(previews, [], summarize(previews))]
     assert lines[3:-2] == expected

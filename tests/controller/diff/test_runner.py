@@ -10,7 +10,7 @@ import pytest
 from informers import AlreadyExistsError, Client
 from pysedna import Context, Manager, Owns
 from pysedna.controller import CacheOptions
-from pysedna.controller.diff.changes import Field
+from pysedna.controller.diff.changes import FieldChange
 from pysedna.controller.diff.dry_run import DryRun
 from pysedna.controller.diff.report import Preview
 from pysedna.controller.diff.runner import Runner
@@ -129,7 +129,7 @@ def test_a_checksum_of_a_changed_secret_restarts_the_pods(site: Site, read: Call
     assert outline(site.preview(version("first-password"))) == []
     result = site.preview(version("a-much-longer-password"))
     assert outline(result) == ["change Secret login", "change Deployment web, pods restart"]
-    assert result.changes[0].fields == (Field("data.password", "(hidden)", "(hidden)"),)
+    assert result.changes[0].fields == (FieldChange("data.password", "(hidden)", "(hidden)"),)
 
 
 def test_a_copy_of_a_secret_is_hidden_even_if_it_is_indented_or_a_key(site: Site) -> None:

@@ -6,7 +6,7 @@ import pytest
 
 from informers import ReflectorConfig
 from informers.cache.failure import FailureKind
-from informers.cache.reflector_core import Phase, ReflectorCore, RequestList, RequestWatch, Verdict, Wait
+from informers.cache.reflector_core import Phase, Reaction, ReflectorCore, RequestList, RequestWatch, Wait
 from informers.errors import (
     ApiError,
     BadRequestError,
@@ -33,7 +33,7 @@ def listed(version: str = "10", now: float = 0.0, **options: object) -> Reflecto
     """A protocol (without WatchList) that has listed and asks for a watch next."""
     core = protocol(watch_list=False, **options)
     assert isinstance(core.next(now), RequestList)
-    assert core.on_page(now, version, None) is Verdict.SNAPSHOT
+    assert core.on_page(now, version, None) is Reaction.SNAPSHOT
     return core
 
 
@@ -90,9 +90,9 @@ def test_page_size_zero_lists_in_one_piece():
 def test_pages_follow_each_other_without_a_version_until_the_last():
     core = protocol(watch_list=False, page_size=2)
     core.next(0)
-    assert core.on_page(0, "7", "token") is Verdict.COLLECT
+    assert core.on_page(0, "7", "token") is Reaction.COLLECT
     assert core.next(0) == RequestList("", None, 2, "token")
-    assert core.on_page(0, "7", None) is Verdict.SNAPSHOT
+    assert core.on_page(0, "7", None) is Reaction.SNAPSHOT
     assert core.version == "7"
 
 
@@ -199,7 +199,7 @@ def test_a_list_older_than_the_last_seen_version_is_repeated_as_a_consistent_rea
     core.next(0)
     core.on_error(0, InternalError("drop the watch"))
     _, now = next_request(core, 0)
-    assert core.on_page(now, "9", None) is Verdict.STALE
+    assert core.on_page(now, "9", None) is Reaction.STALE
     step, now = next_request(core, now)
     assert step == RequestList("", None, 500, None)
 
@@ -229,7 +229,7 @@ def test_a_consistent_list_may_go_back_because_etcd_was_restored():
     core = watching("10")
     core.on_error(100, ExpiredError("too old"))
     core.next(100)
-    assert core.on_page(100, "3", None) is Verdict.SNAPSHOT
+    assert core.on_page(100, "3", None) is Reaction.SNAPSHOT
     assert core.version == "3"
 
 
@@ -238,7 +238,7 @@ def test_versions_that_are_not_numbers_are_not_compared():
     core.next(0)
     core.on_error(0, InternalError("drop the watch"))
     _, now = next_request(core, 0)
-    assert core.on_page(now, "b", None) is Verdict.SNAPSHOT
+    assert core.on_page(now, "b", None) is Reaction.SNAPSHOT
 
 
 # ---- the streamed list
@@ -246,13 +246,13 @@ def test_versions_that_are_not_numbers_are_not_compared():
 
 def test_the_streamed_list_is_complete_at_the_annotated_bookmark_and_the_stream_goes_on():
     core = streaming()
-    assert core.on_event(0, "ADDED", "50") is Verdict.COLLECT
-    assert core.on_event(0, "BOOKMARK", "52") is Verdict.IGNORE
-    assert core.on_event(0, "MODIFIED", "55") is Verdict.COLLECT
+    assert core.on_event(0, "ADDED", "50") is Reaction.COLLECT
+    assert core.on_event(0, "BOOKMARK", "52") is Reaction.IGNORE
+    assert core.on_event(0, "MODIFIED", "55") is Reaction.COLLECT
     assert core.version == ""
-    assert core.on_event(0, "BOOKMARK", "60", initial_events_end=True) is Verdict.SNAPSHOT
+    assert core.on_event(0, "BOOKMARK", "60", initial_events_end=True) is Reaction.SNAPSHOT
     assert core.phase is Phase.WATCHING
-    assert core.on_event(0, "ADDED", "61") is Verdict.APPLY
+    assert core.on_event(0, "ADDED", "61") is Reaction.APPLY
     core.on_close(10)
     assert core.next(10) == RequestWatch("61", 300, False, None)
 
@@ -357,27 +357,27 @@ def test_a_forbidden_watch_is_reported_only_if_the_list_is_forbidden_too():
 def test_the_version_is_that_of_the_last_event_not_the_highest():
     core = watching("10")
     for version in ("55", "32"):
-        assert core.on_event(0, "MODIFIED", version) is Verdict.APPLY
+        assert core.on_event(0, "MODIFIED", version) is Reaction.APPLY
     assert core.version == "32"
 
 
 def test_a_bookmark_moves_the_version_only():
     core = watching("10")
-    assert core.on_event(0, "BOOKMARK", "40") is Verdict.BOOKMARK
+    assert core.on_event(0, "BOOKMARK", "40") is Reaction.BOOKMARK
     assert core.version == "40"
 
 
 def test_an_unknown_event_is_ignored_but_moves_the_version():
     core = watching("10")
-    assert core.on_event(0, "SOMETHING", "41") is Verdict.IGNORE
+    assert core.on_event(0, "SOMETHING", "41") is Reaction.IGNORE
     assert core.version == "41"
 
 
 @pytest.mark.parametrize("start", ["", "0"])
 def test_synthetic_added_events_do_not_move_the_version(start):
     core = watching(start)
-    assert core.on_event(0, "ADDED", "30") is Verdict.APPLY
-    assert core.on_event(0, "ADDED", "20") is Verdict.APPLY
+    assert core.on_event(0, "ADDED", "30") is Reaction.APPLY
+    assert core.on_event(0, "ADDED", "20") is Reaction.APPLY
     assert core.version == start
     core.on_event(0, "MODIFIED", "31")
     assert core.version == "31"
@@ -603,5 +603,5 @@ def test_a_kind_that_is_being_installed_is_retried_as_often_as_one_that_is_missi
 
     unavailable = ServiceUnavailableError("discovery does not confirm the 404")
     assert max(map(wait_after, [*[KindNotFoundError("no such kind")] * 6, unavailable, unavailable])) <= 2.0
-    assert core.on_page(now, "10", None) is Verdict.SNAPSHOT
+    assert core.on_page(now, "10", None) is Reaction.SNAPSHOT
     assert wait_after(unavailable) > 2.0

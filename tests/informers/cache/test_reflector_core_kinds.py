@@ -6,7 +6,7 @@ import pytest
 
 from informers import ReflectorConfig
 from informers.cache.failure import FailureKind
-from informers.cache.reflector_core import ReflectorCore, RequestList, RequestWatch, Verdict, Wait
+from informers.cache.reflector_core import Reaction, ReflectorCore, RequestList, RequestWatch, Wait
 from informers.errors import KindNotFoundError, TlsError, UnauthorizedError
 
 
@@ -14,7 +14,7 @@ def watching() -> ReflectorCore:
     """A protocol (without WatchList) that has listed, and watches."""
     core = ReflectorCore(ReflectorConfig(watch_list=False), random=lambda: 0.0)
     assert isinstance(core.next(0), RequestList)
-    assert core.on_page(0, "10", None) is Verdict.SNAPSHOT
+    assert core.on_page(0, "10", None) is Reaction.SNAPSHOT
     assert isinstance(core.next(0), RequestWatch)
     core.on_open(0)
     return core
@@ -54,5 +54,5 @@ def test_a_kind_that_comes_back_is_listed_again():
     core.on_error(1.0, KindNotFoundError("no such kind"))
     step, now = next_request(core, 1.0)
     assert isinstance(step, RequestList)
-    assert core.on_page(now, "90", None) is Verdict.SNAPSHOT
+    assert core.on_page(now, "90", None) is Reaction.SNAPSHOT
     assert core.failure is None

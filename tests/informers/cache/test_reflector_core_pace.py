@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from informers import ReflectorConfig
-from informers.cache.reflector_core import Phase, ReflectorCore, RequestList, RequestWatch, Verdict, Wait
+from informers.cache.reflector_core import Phase, Reaction, ReflectorCore, RequestList, RequestWatch, Wait
 from informers.errors import (
     ConnectionRefused,
     ConnectionReset,
@@ -72,7 +72,7 @@ class Server:
             kind = ("ADDED", "BOOKMARK", "MODIFIED")[(self.asked + number) % 3]
             end = self.asked % 3 == 0 and step.send_initial_events and number == self.events - 1
             verdict = core.on_event(now, "BOOKMARK" if end else kind, str(self.version), initial_events_end=end)
-            if verdict is Verdict.STALE:
+            if verdict is Reaction.STALE:
                 return
         if isinstance(answer, Exception):
             core.on_error(now, answer)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from informers import ReflectorConfig
-from informers.cache.reflector_core import ReflectorCore, RequestList, RequestWatch, Verdict, Wait
+from informers.cache.reflector_core import Reaction, ReflectorCore, RequestList, RequestWatch, Wait
 from informers.errors import BadRequestError, ExpiredError
 from informers.objects.resource_version import is_older
 
@@ -21,7 +21,7 @@ def watching(version: str, **options: object) -> ReflectorCore:
     """A protocol (without WatchList) that has listed at that version and watches."""
     core = ReflectorCore(ReflectorConfig(watch_list=False, **options), random=lambda: 0.0)  # type: ignore[arg-type]
     assert isinstance(core.next(0), RequestList)
-    assert core.on_page(0, version, None) is Verdict.SNAPSHOT
+    assert core.on_page(0, version, None) is Reaction.SNAPSHOT
     assert isinstance(core.next(0), RequestWatch)
     core.on_open(0)
     return core
@@ -54,23 +54,23 @@ def test_a_list_without_a_version_is_stale_if_an_earlier_list_had_one(consistent
     core.on_error(1, ExpiredError("too old"))
     step, now = asked(core, 1)
     assert isinstance(step, RequestList)
-    assert core.on_page(now, "", None) is Verdict.STALE
+    assert core.on_page(now, "", None) is Reaction.STALE
     assert core.failure is not None
     assert "without a version" in core.failure.message
     assert isinstance(core.next(now), Wait)
     step, now = asked(core, now)
-    assert core.on_page(now, "12", None) is Verdict.SNAPSHOT
+    assert core.on_page(now, "12", None) is Reaction.SNAPSHOT
 
 
 def test_a_streamed_list_without_a_version_is_stale_if_an_earlier_list_had_one():
     core = ReflectorCore(ReflectorConfig(watch_list=True), random=lambda: 0.0)
     core.next(0)
     core.on_open(0)
-    assert core.on_event(0, "BOOKMARK", "10", initial_events_end=True) is Verdict.SNAPSHOT
+    assert core.on_event(0, "BOOKMARK", "10", initial_events_end=True) is Reaction.SNAPSHOT
     core.on_error(100, ExpiredError("too old"))
     _, now = asked(core, 100)
     core.on_open(now)
-    assert core.on_event(now, "BOOKMARK", "", initial_events_end=True) is Verdict.STALE
+    assert core.on_event(now, "BOOKMARK", "", initial_events_end=True) is Reaction.STALE
 
 
 def test_a_server_that_never_sends_versions_is_tolerated():
@@ -78,4 +78,4 @@ def test_a_server_that_never_sends_versions_is_tolerated():
     core.on_error(1, BadRequestError("no watch here"))
     step, now = asked(core, 1)
     assert isinstance(step, RequestList)
-    assert core.on_page(now, "", None) is Verdict.SNAPSHOT
+    assert core.on_page(now, "", None) is Reaction.SNAPSHOT

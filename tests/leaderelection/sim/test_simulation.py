@@ -9,7 +9,7 @@ from itertools import product
 import pytest
 
 from leaderelection.core import ElectorCore, Record, Write
-from leaderelection.sim import Entry, SimConfig, Simulation
+from leaderelection.sim import SimConfig, SimEvent, Simulation
 
 UNSAFE = SimConfig(renew_deadline=20)
 
@@ -41,7 +41,7 @@ def test_a_leader_with_a_safe_deadline_stops_before_the_next_one_starts(names: t
     simulation = cut_after_6(SimConfig(), *names)
     assert moves(simulation) == [("c1", 0, "leads"), ("c1", 16, "stops"), ("c2", 22, "leads")]
     assert (counts(simulation), simulation.version) == ((0, 0, 6), 8)
-    assert Entry("c2", 22, "leads", "waited 16, saw no change") in simulation.log
+    assert SimEvent("c2", 22, "leads", "waited 16, saw no change") in simulation.log
 
 
 @pytest.mark.parametrize(

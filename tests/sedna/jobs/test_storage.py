@@ -7,16 +7,16 @@ import re
 import pytest
 
 from pysedna.sedna.jobs.children.problems import Problem
-from pysedna.sedna.jobs.children.storage import Credential, Source, Storage, credential, storage
+from pysedna.sedna.jobs.children.storage import Credential, Storage, StorageLocation, credential, storage
 
 
-def made(*sources: Source) -> Storage:
+def made(*sources: StorageLocation) -> Storage:
     result = storage(sources)
     assert isinstance(result, Storage), result
     return result
 
 
-def refused(*sources: Source) -> Problem:
+def refused(*sources: StorageLocation) -> Problem:
     result = storage(sources)
     assert isinstance(result, Problem), result
     return result
@@ -30,7 +30,7 @@ KEYS = Credential("keys", "https://store:9000")
 
 
 def test_a_host_file_is_mounted_through_its_parent_directory() -> None:
-    result = made(Source("MODEL_URL", "/models/big/frozen.pb"))
+    result = made(StorageLocation("MODEL_URL", "/models/big/frozen.pb"))
     (volume,) = result.volumes
     assert volume["hostPath"] == {"path": "/models/big", "type": "Directory"}
     assert volume["name"].startswith("models-big-")
@@ -39,7 +39,7 @@ def test_a_host_file_is_mounted_through_its_parent_directory() -> None:
 
 
 def test_a_path_with_a_slash_at_its_end_is_a_directory_and_is_mounted_itself() -> None:
-    result = made(Source("MODEL_URL", "/models/big/"))
+    result = made(StorageLocation("MODEL_URL", "/models/big/"))
     assert result.volumes[0]["hostPath"]["path"] == "/models/big"
     assert result.mounts[0]["mountPath"] == "/home/data/models/big"
     assert environment(result)["MODEL_URL"] == "/home/data/models/big"
@@ -47,31 +47,35 @@ def test_a_path_with_a_slash_at_its_end_is_a_directory_and_is_mounted_itself() -
 
 @pytest.mark.parametrize("url", ["/", "//", "/.", "/etc", "/etc/kubernetes/x", "/data/x?/../../etc/x", "/data/#/../.."])
 def test_the_root_and_the_system_directories_of_the_node_are_not_mounted(url: str) -> None:
-    assert refused(Source("MODEL_URL", url)).reason == "HostPathForbidden"
+    assert refused(StorageLocation("MODEL_URL", url)).reason == "HostPathForbidden"
 
 
 @pytest.mark.parametrize("url", ["/model", "/m.pb", "/opt/model"])
 def test_a_path_is_mounted_itself_if_its_directory_is_forbidden(url: str) -> None:
-    result = made(Source("MODEL_URL", url))
+    result = made(StorageLocation("MODEL_URL", url))
     assert [volume["hostPath"] for volume in result.volumes] == [{"path": url, "type": ""}]
     assert result.mounts[0]["mountPath"] == environment(result)["MODEL_URL"] == f"/home/data{url}"
 
 
 def test_two_paths_that_look_alike_are_two_volumes() -> None:
-    result = made(Source("A", "/a_b/x"), Source("B", "/a-b/x"))
+    result = made(StorageLocation("A", "/a_b/x"), StorageLocation("B", "/a-b/x"))
     first, second = result.volumes
     assert first["name"] != second["name"]
     assert {volume["hostPath"]["path"] for volume in result.volumes} == {"/a_b", "/a-b"}
 
 
 def test_a_directory_with_several_users_is_mounted_once() -> None:
-    result = made(Source("A", "/models/one.pb"), Source("B", "/models/two.pb"), Source("C", "/models//three.pb"))
+    result = made(
+        StorageLocation("A", "/models/one.pb"),
+        StorageLocation("B", "/models/two.pb"),
+        StorageLocation("C", "/models//three.pb"),
+    )
     assert len(result.volumes) == len(result.mounts) == 1
     assert environment(result)["C"] == "/home/data/models/three.pb"
 
 
 def test_a_long_path_gives_a_valid_volume_name() -> None:
-    result = made(Source("A", "/" + "Ünï_code/" * 30 + "x"))
+    result = made(StorageLocation("A", "/" + "Ünï_code/" * 30 + "x"))
     name = result.volumes[0]["name"]
     assert len(name) <= 63
     assert name.replace("-", "").isalnum()
@@ -81,8 +85,8 @@ def test_a_long_path_gives_a_valid_volume_name() -> None:
 
 def test_a_download_is_made_by_one_init_container_before_the_worker_starts() -> None:
     result = made(
-        Source("MODEL_URL", "s3://bucket/dir/m.pb", download=True, credential=KEYS),
-        Source("OTHER", "https://host:8443/x.bin?token=1", download=True),
+        StorageLocation("MODEL_URL", "s3://bucket/dir/m.pb", download=True, credential=KEYS),
+        StorageLocation("OTHER", "https://host:8443/x.bin?token=1", download=True),
     )
     (container,) = result.init_containers
     assert container["name"] == "storage-initializer"
@@ -109,7 +113,7 @@ def test_a_download_is_made_by_one_init_container_before_the_worker_starts() -> 
 
 
 def test_a_url_that_the_worker_opens_itself_is_passed_on_with_the_keys() -> None:
-    result = made(Source("MODEL_URL", "s3://bucket/m.pb", credential=KEYS))
+    result = made(StorageLocation("MODEL_URL", "s3://bucket/m.pb", credential=KEYS))
     assert not result.init_containers
     assert not result.volumes
     assert environment(result) == {
@@ -121,17 +125,19 @@ def test_a_url_that_the_worker_opens_itself_is_passed_on_with_the_keys() -> None
 
 
 def test_keys_are_not_given_out_for_urls_that_need_none() -> None:
-    result = made(Source("A", "https://host/x", credential=KEYS), Source("B", "/data/x", credential=KEYS))
+    result = made(
+        StorageLocation("A", "https://host/x", credential=KEYS), StorageLocation("B", "/data/x", credential=KEYS)
+    )
     assert set(environment(result)) == {"A", "B", "DATA_PATH_PREFIX"}
 
 
 def test_an_unknown_scheme_is_passed_on_as_it_is() -> None:
-    result = made(Source("A", "hdfs://name/x", download=True))
+    result = made(StorageLocation("A", "hdfs://name/x", download=True))
     assert (environment(result), result.volumes, result.init_containers) == ({"A": "hdfs://name/x"}, [], [])
 
 
 def test_an_index_file_on_the_node_is_read_by_the_init_container_only() -> None:
-    result = made(Source("A", "/data/index.txt", indirect=True, credential=KEYS))
+    result = made(StorageLocation("A", "/data/index.txt", indirect=True, credential=KEYS))
     (container,) = result.init_containers
     assert container["args"] == ["/home/data/data/index.txt", "@/downloads/data/"]
     assert [mount["mountPath"] for mount in container["volumeMounts"]] == ["/downloads", "/home/data/data"]
@@ -152,7 +158,7 @@ def test_an_index_file_on_the_node_is_read_by_the_init_container_only() -> None:
     ],
 )
 def test_a_url_that_cannot_work_is_a_problem_that_names_it(url: str, says: str) -> None:
-    problem = refused(Source("MODEL_URL", url, download=True))
+    problem = refused(StorageLocation("MODEL_URL", url, download=True))
     assert problem.reason == "InvalidURL"
     assert url in problem.message
     assert "MODEL_URL" in problem.message
@@ -161,7 +167,9 @@ def test_a_url_that_cannot_work_is_a_problem_that_names_it(url: str, says: str) 
 
 def test_two_stores_in_one_worker_are_a_problem_since_there_is_one_set_of_variables() -> None:
     other = Credential("other", "https://elsewhere")
-    problem = refused(Source("A", "s3://a/x", credential=KEYS), Source("B", "s3://b/x", credential=other))
+    problem = refused(
+        StorageLocation("A", "s3://a/x", credential=KEYS), StorageLocation("B", "s3://b/x", credential=other)
+    )
     assert problem.reason == "CredentialClash"
     assert "keys" in problem.message
     assert "other" in problem.message
@@ -169,7 +177,7 @@ def test_two_stores_in_one_worker_are_a_problem_since_there_is_one_set_of_variab
 
 def test_the_first_of_two_secrets_for_one_store_is_used() -> None:
     again = Credential("again", KEYS.endpoint)
-    result = made(Source("A", "s3://a/x", credential=KEYS), Source("B", "s3://b/x", credential=again))
+    result = made(StorageLocation("A", "s3://a/x", credential=KEYS), StorageLocation("B", "s3://b/x", credential=again))
     assert environment(result)["ACCESS_KEY_ID"] == {"secretKeyRef": {"name": "keys", "key": "ACCESS_KEY_ID"}}
 
 

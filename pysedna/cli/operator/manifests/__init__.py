@@ -15,7 +15,7 @@ import click
 
 from pysedna.cli import origins
 from pysedna.cli.common import Failure
-from pysedna.cli.operator.controller_module import ControllerModule, Source, file_or_module
+from pysedna.cli.operator.controller_module import ControllerModule, ModuleLocation, file_or_module
 from pysedna.cli.operator.manifests import folder
 
 if TYPE_CHECKING:
@@ -72,7 +72,7 @@ _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----\n[\w+/=\n]+-----END CER
     help="Existing Secret with the certificate of the webhooks. Default: cert-manager issues one.",
 )
 @click.option("--ca-file", type=_FILE, help="With --tls-secret: the certificate of the CA that has signed it.")
-def command(controller: Source, output: Path | None, check: bool, **values: Any) -> None:
+def command(controller: ModuleLocation, output: Path | None, check: bool, **values: Any) -> None:
     """Write a kustomization that runs CONTROLLER: CRDs, RBAC, a Deployment and webhooks.
 
     CONTROLLER is a file or a module, as for `pysedna run`.
@@ -117,7 +117,7 @@ def command(controller: Source, output: Path | None, check: bool, **values: Any)
 
 
 def generate(
-    controller: Source, target: Path, given: Mapping[str, Any]
+    controller: ModuleLocation, target: Path, given: Mapping[str, Any]
 ) -> "tuple[dict[str, str], Declarations, Options]":
     """Return the files that `target` should have, and what they follow from. `given` replaces its saved options."""
     from pysedna.cli.operator.manifests.declarations import declarations_of
@@ -132,7 +132,7 @@ def generate(
         raise Failure(str(error)) from error
 
 
-def _options(controller: Source, target: Path, given: Mapping[str, Any]) -> "Options":
+def _options(controller: ModuleLocation, target: Path, given: Mapping[str, Any]) -> "Options":
     import msgspec
 
     from informers import YAMLError, yaml

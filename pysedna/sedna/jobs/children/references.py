@@ -21,8 +21,8 @@ from pysedna.sedna.jobs.children.hub_downloads import HubDownloads
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.storage import (
     INITIALIZER_IMAGE,
-    Source,
     Storage,
+    StorageLocation,
     credential,
     is_on_hub,
     needs_credential,
@@ -123,7 +123,7 @@ def _referent(input_: Input, found: ResolvedReferences) -> Model | Dataset | Pro
     return None
 
 
-def _source(input_: Input, found: ResolvedReferences) -> Source | Problem:
+def _source(input_: Input, found: ResolvedReferences) -> StorageLocation | Problem:
     """The URL of an input, with the credential if the URL needs one."""
     url, secret = input_.url or "", input_.secret
     referenced = _referent(input_, found)
@@ -131,7 +131,7 @@ def _source(input_: Input, found: ResolvedReferences) -> Source | Problem:
         return referenced
     if referenced is not None:
         url, secret = url or referenced.spec.url, secret or referenced.spec.credential_name
-    source = Source(input_.variable, url, download=bool(input_.download), indirect=input_.download == "index")
+    source = StorageLocation(input_.variable, url, download=bool(input_.download), indirect=input_.download == "index")
     if not secret or not (is_on_hub(url) or needs_credential(url, indirect=source.indirect)):
         return source
     if secret not in found.secrets:

@@ -62,7 +62,7 @@ class Credential:
 
 
 @dataclass(frozen=True, slots=True)
-class Source:
+class StorageLocation:
     """What a worker reads or writes: the URL, and the variable that tells the worker the location.
 
     `download`: fetch it before the worker starts. `indirect`: the URL is an index file whose entries are fetched too.
@@ -130,13 +130,13 @@ def is_on_hub(url: str) -> bool:
 
 
 def storage(
-    sources: Sequence[Source],
+    sources: Sequence[StorageLocation],
     host_paths: HostPaths = DEFAULT_HOST_PATHS,
     image: str = INITIALIZER_IMAGE,
     hub_downloads: HubDownloads = _DEFAULT_HUB,
 ) -> Storage | Problem:
     """What a pod needs for these sources, or what is wrong with one of them. `image`: of the init container."""
-    places: list[tuple[Source, _Location]] = []
+    places: list[tuple[StorageLocation, _Location]] = []
     for source in sources:
         place = _locate(source, host_paths)
         if isinstance(place, Problem):
@@ -152,7 +152,7 @@ def storage(
 
 
 def _assemble(
-    places: Sequence[tuple[Source, _Location]],
+    places: Sequence[tuple[StorageLocation, _Location]],
     inside: Sequence[Variable],
     before: Sequence[Variable],
     image: str,
@@ -205,7 +205,7 @@ def _downloader(container: Mapping[str, Any], mounts: Sequence[dict[str, Any]]) 
     }
 
 
-def _locate(source: Source, host_paths: HostPaths) -> _Location | Problem:
+def _locate(source: StorageLocation, host_paths: HostPaths) -> _Location | Problem:
     try:
         url = urlsplit(source.url)
     except ValueError:  # its message may quote the password
@@ -226,7 +226,7 @@ def _locate(source: Source, host_paths: HostPaths) -> _Location | Problem:
     return _Location(path, fetch=(source.url, _mark(source) + _directory(path)))
 
 
-def _locate_on_hub(source: Source) -> _Location | Problem:
+def _locate_on_hub(source: StorageLocation) -> _Location | Problem:
     if (model := hub.parse(source.url)) is None:
         return _invalid(source, "expected hf://ORGANIZATION/NAME or hf://ORGANIZATION/NAME:REVISION")
     if not source.download:
@@ -235,7 +235,7 @@ def _locate_on_hub(source: Source) -> _Location | Problem:
     return _Location(f"{DOWNLOADS}/hf/{repository}/{quote(revision, safe='')}", from_hub=True)
 
 
-def _locate_on_host(source: Source, host_paths: HostPaths) -> _Location | Problem:
+def _locate_on_host(source: StorageLocation, host_paths: HostPaths) -> _Location | Problem:
     if not source.url.startswith("/"):
         return _invalid(source, "must be an absolute path of the node or have a scheme")
     if refusal := host_paths.check(source.url):
@@ -260,15 +260,15 @@ def _directory(path: str) -> str:
     return posixpath.dirname(path) + "/"
 
 
-def _mark(source: Source) -> str:
+def _mark(source: StorageLocation) -> str:
     return INDIRECT_MARK if source.indirect else ""
 
 
-def _invalid(source: Source, why: str) -> Problem:
+def _invalid(source: StorageLocation, why: str) -> Problem:
     return Problem(INVALID_URL, f"{source.variable}: invalid URL {redact_url(source.url)!r}: {why}")
 
 
-def _credentials(sources: Iterable[Source]) -> list[Variable] | Problem:
+def _credentials(sources: Iterable[StorageLocation]) -> list[Variable] | Problem:
     """The keys for these sources. A container can have those of one store; of two Secrets for it, the first is used."""
     chosen: Credential | None = None
     for source in sources:

@@ -23,7 +23,7 @@ class Identity(NamedTuple):
     version: str
 
 
-class Entry(NamedTuple):
+class ManagedFieldsEntry(NamedTuple):
     """What a manager owns."""
 
     fields: Fields
@@ -31,7 +31,7 @@ class Entry(NamedTuple):
     time: str | None
 
 
-Managers = Mapping[Identity, Entry]
+Managers = Mapping[Identity, ManagedFieldsEntry]
 
 
 class ManagedFields(list[Json]):
@@ -57,7 +57,7 @@ def read(entries: Any) -> Managers:
         identity = Identity(
             entry.get("manager", ""), operation, entry.get("subresource", ""), "" if operation == "Apply" else version
         )
-        found[identity] = Entry(check_value(entry.get("fieldsV1") or {}), version, entry.get("time"))
+        found[identity] = ManagedFieldsEntry(check_value(entry.get("fieldsV1") or {}), version, entry.get("time"))
     return found
 
 
@@ -69,12 +69,12 @@ def encode(managers: Managers) -> ManagedFields:
     return result
 
 
-def _order(item: tuple[Identity, Entry]) -> tuple[str, ...]:
+def _order(item: tuple[Identity, ManagedFieldsEntry]) -> tuple[str, ...]:
     identity, entry = item
     return identity.operation, entry.time or "", identity.manager, entry.version, identity.subresource
 
 
-def _encode_entry(identity: Identity, entry: Entry) -> Json:
+def _encode_entry(identity: Identity, entry: ManagedFieldsEntry) -> Json:
     result: Json = {"manager": identity.manager, "operation": identity.operation, "apiVersion": entry.version}
     if entry.time:
         result["time"] = entry.time

@@ -26,7 +26,7 @@ from pysedna.testing.apiserver.apply.fields import (
     union,
     with_declared_parents,
 )
-from pysedna.testing.apiserver.apply.managers import Entry, Identity, Managers, cap_managers
+from pysedna.testing.apiserver.apply.managers import Identity, ManagedFieldsEntry, Managers, cap_managers
 from pysedna.testing.apiserver.apply.merging import merge, remove_fields
 from pysedna.testing.apiserver.apply.schema import Schema
 
@@ -98,7 +98,7 @@ def update(schema: Schema, live: Json | None, new: Json, managers: Managers, wri
         identity = Identity(writer.manager, "Update", writer.subresource, version)
         before = result.get(identity)
         fields = mine if before is None else union(before.fields, mine)
-        result[identity] = Entry(fields, version, None if scaled else writer.now)
+        result[identity] = ManagedFieldsEntry(fields, version, None if scaled else writer.now)
     return cap_managers(result)
 
 
@@ -106,7 +106,7 @@ def _empty(schema: Schema, obj: Json) -> Json:
     return {**schema.empty, "apiVersion": obj["apiVersion"], "kind": obj["kind"]}
 
 
-def _release(managers: Managers, changed: Fields, removed: Fields) -> dict[Identity, Entry]:
+def _release(managers: Managers, changed: Fields, removed: Fields) -> dict[Identity, ManagedFieldsEntry]:
     """Return the managers without these fields; those that own nothing else are dropped."""
     result = {}
     for identity, entry in managers.items():
@@ -142,7 +142,7 @@ def apply(
     mine = difference(mine, _UNOWNED)
     if mine:
         time = writer.now if old != new else before.time if before is not None else None
-        result[identity] = Entry(mine, config["apiVersion"], time)
+        result[identity] = ManagedFieldsEntry(mine, config["apiVersion"], time)
     return new, result
 
 

@@ -8,7 +8,7 @@ from functools import cache
 from informers import Json
 from pysedna.testing.apiserver.apply.schema import ANY, FREE, SCALAR, Schema, custom_schema
 from pysedna.testing.apiserver.builtin.reading import empty
-from pysedna.testing.apiserver.builtin.types import Field, fields, is_atomic, type_of
+from pysedna.testing.apiserver.builtin.types import FieldType, fields, is_atomic, type_of
 from pysedna.testing.apiserver.store.types import ResourceType
 
 _METADATA = "meta.v1.ObjectMeta"
@@ -69,7 +69,7 @@ def _struct(type: str, known: dict[str, Schema]) -> Schema:
     return schema
 
 
-def _field(field: Field, known: dict[str, Schema]) -> Schema:
+def _field(field: FieldType, known: dict[str, Schema]) -> Schema:
     schema = _of_type(field.type, known)
     if schema.items is not None and (field.keys or field.set):
         return Schema(items=schema.items, keys=field.keys)

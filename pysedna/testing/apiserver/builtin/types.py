@@ -2,7 +2,7 @@
 
 The table `types.json` is derived from the Go types and OpenAPI definitions of Kubernetes (Apache-2.0);
 tests/kube/built_in_types.py generates it. A type lists its fields as `NAME: "NUMBER TYPE WORDS..."`; the words are the
-attributes of `Field`. The file is read on first use.
+attributes of `FieldType`. The file is read on first use.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ import msgspec
 
 
 @dataclass(frozen=True, slots=True)
-class Field:
+class FieldType:
     """A field of a type."""
 
     type: str
@@ -51,7 +51,7 @@ def type_of(api_version: str, kind: str) -> str | None:
 
 
 @cache
-def fields(type: str) -> Mapping[str, Field] | None:
+def fields(type: str) -> Mapping[str, FieldType] | None:
     """Return the fields of a type by their JSON names, or None for a type without fields.
 
     A type with one field named "" has the JSON form of that field.
@@ -71,10 +71,10 @@ def _table() -> dict[str, Any]:
     return table
 
 
-def _parse_field(text: str) -> Field:
+def _parse_field(text: str) -> FieldType:
     numbers, type, *words = text.split(" ")
     values = dict(word.split("=", 1) for word in words if "=" in word)
-    return Field(
+    return FieldType(
         type.removeprefix("*"),
         pointer=type.startswith("*"),
         numbers=() if numbers == "0" else tuple(map(int, numbers.split("."))),

@@ -15,7 +15,7 @@ from typing import Any
 from informers import Json
 from informers.objects import format_micro_time, rfc3339
 from pysedna.testing.apiserver import documents
-from pysedna.testing.apiserver.builtin.types import Field, fields, type_of
+from pysedna.testing.apiserver.builtin.types import FieldType, fields, type_of
 
 MEDIA_TYPE = "application/vnd.kubernetes.protobuf"
 _MAGIC = b"k8s\0"
@@ -135,7 +135,7 @@ def _reader(type: str) -> Reader:
     return read
 
 
-def _field(field: Field, message: Message) -> Any:
+def _field(field: FieldType, message: Message) -> Any:
     """Return the JSON value of a field, which is None for an unset pointer and an empty list or map."""
     type, values = field.type, message.get(field.numbers[-1])
     if values is None and (field.pointer or type == "[]uint8"):
@@ -149,7 +149,7 @@ def _field(field: Field, message: Message) -> Any:
     return _reader(type)(values[-1] if values else None)
 
 
-def _is_omitted(field: Field, value: Any) -> bool:
+def _is_omitted(field: FieldType, value: Any) -> bool:
     """Whether Go omits a value because of `omitempty` or `omitzero`."""
     if value is None:
         return field.pointer or field.omitzero or field.type.startswith((_LIST, _MAP))

@@ -6,7 +6,7 @@
 from collections.abc import Iterable
 
 from informers import Json
-from pysedna.testing.apiserver.builtin.types import Field, fields, type_of
+from pysedna.testing.apiserver.builtin.types import FieldType, fields, type_of
 from pysedna.testing.apiserver.registry.kinds import Kind
 
 _SCHEMAS = "#/components/schemas/"
@@ -90,7 +90,7 @@ def _add_type(type: str, schemas: Json) -> Json:
     return found
 
 
-def _property(field: Field, schemas: Json) -> Json:
+def _property(field: FieldType, schemas: Json) -> Json:
     schema = _schema(field.type, schemas)
     return {**schema, "default": field.default} if field.default else schema
 

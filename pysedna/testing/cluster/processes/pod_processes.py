@@ -10,7 +10,7 @@ from typing import Any
 
 from pysedna.testing.cluster.processes.layout import PodLayout
 from pysedna.testing.cluster.processes.process import Process
-from pysedna.testing.cluster.processes.runs import Run
+from pysedna.testing.cluster.processes.runs import ContainerRun
 
 
 class PodProcesses:
@@ -21,7 +21,7 @@ class PodProcesses:
     """
 
     def __init__(
-        self, uid: str, address: str, layout: PodLayout, runs: Mapping[str, Run], changed: Callable[[], None]
+        self, uid: str, address: str, layout: PodLayout, runs: Mapping[str, ContainerRun], changed: Callable[[], None]
     ) -> None:
         self.uid = uid
         self.address = address
@@ -33,12 +33,12 @@ class PodProcesses:
         self._closed = False
 
     @property
-    def runs(self) -> dict[str, Run]:
+    def runs(self) -> dict[str, ContainerRun]:
         """The latest run of each container."""
         with self._lock:
             return dict(self._runs)
 
-    def start(self, container: str, run: Run, launch: Mapping[str, Any]) -> None:
+    def start(self, container: str, run: ContainerRun, launch: Mapping[str, Any]) -> None:
         """Start a container, unless the node is stopping."""
 
         def report(changes: Mapping[str, Any]) -> None:
@@ -49,7 +49,7 @@ class PodProcesses:
                 self._processes[container] = Process(launch, self.layout.launch(container), report)
                 self._runs[container] = run
 
-    def record(self, container: str, run: Run) -> None:
+    def record(self, container: str, run: ContainerRun) -> None:
         """Note a run that did not start."""
         with self._lock:
             self._runs[container] = run

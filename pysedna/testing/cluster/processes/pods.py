@@ -20,7 +20,7 @@ from pysedna.testing.cluster.nodes.pod_status import (
     summary,
 )
 from pysedna.testing.cluster.processes.options import ProcessOptions
-from pysedna.testing.cluster.processes.runs import Run, advance
+from pysedna.testing.cluster.processes.runs import ContainerRun, advance
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,14 +32,20 @@ class PodStep:
     """
 
     status: Json
-    start: Mapping[str, Run] = field(default_factory=dict)
+    start: Mapping[str, ContainerRun] = field(default_factory=dict)
     stop: Collection[str] = ()
     remove: bool = False
     wake: float | None = None
 
 
 def sync_pod(
-    pod: Mapping[str, Any], runs: Mapping[str, Run], now: float, options: ProcessOptions, *, pod_ip: str, host_ip: str
+    pod: Mapping[str, Any],
+    runs: Mapping[str, ContainerRun],
+    now: float,
+    options: ProcessOptions,
+    *,
+    pod_ip: str,
+    host_ip: str,
 ) -> PodStep:
     """Decide about a bound pod, given as a plain dict. `runs`: the latest run of each container that has had one."""
     metadata, spec = pod["metadata"], pod["spec"]
@@ -49,7 +55,7 @@ def sync_pod(
         return PodStep(dict(pod["status"]), stop=stop, remove=is_removable(metadata))
     deleting = metadata.get("deletionTimestamp") is not None
     outdated = set() if deleting else _outdated(pod, runs)
-    start, wakes = dict[str, Run](), list[float]()
+    start, wakes = dict[str, ContainerRun](), list[float]()
 
     def advance_container(status: Json, container: Mapping[str, Any], restart: str, initial: bool) -> Json:
         run, times = runs.get(status["name"]), (options.backoff_base, options.backoff_max)
@@ -76,7 +82,7 @@ def sync_pod(
     return PodStep(summary(status, spec, now))
 
 
-def _outdated(pod: Mapping[str, Any], runs: Mapping[str, Run]) -> set[str]:
+def _outdated(pod: Mapping[str, Any], runs: Mapping[str, ContainerRun]) -> set[str]:
     """The names of the containers whose image was edited before they had ended for good."""
     spec, status = pod["spec"], pod.get("status") or {}
     images = {each["name"]: each.get("image") for each in (*(spec.get("initContainers") or ()), *spec["containers"])}
@@ -85,7 +91,7 @@ def _outdated(pod: Mapping[str, Any], runs: Mapping[str, Run]) -> set[str]:
     return {name for name, run in runs.items() if run.image not in (None, images[name])} - ended
 
 
-def _is_done(spec: Mapping[str, Any], runs: Mapping[str, Run]) -> bool:
+def _is_done(spec: Mapping[str, Any], runs: Mapping[str, ContainerRun]) -> bool:
     """Whether no container has to run any more, apart from sidecars."""
     policy, sidecars = spec.get("restartPolicy", "Always"), sidecars_of(spec)
     for container in spec.get("initContainers") or ():

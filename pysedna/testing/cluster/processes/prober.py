@@ -26,7 +26,7 @@ from pysedna.testing.cluster.processes.probes import (
     record_result,
 )
 from pysedna.testing.cluster.processes.process import SHIM
-from pysedna.testing.cluster.processes.runs import Run
+from pysedna.testing.cluster.processes.runs import ContainerRun
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,7 +36,7 @@ class ProbeTarget:
     pod: Object
     processes: PodProcesses
     container: Mapping[str, Any]
-    run: Run
+    run: ContainerRun
     kind: str
 
     @property

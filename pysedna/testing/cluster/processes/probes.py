@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
-from pysedna.testing.cluster.processes.runs import Run
+from pysedna.testing.cluster.processes.runs import ContainerRun
 
 STARTUP, READINESS, LIVENESS = "startupProbe", "readinessProbe", "livenessProbe"
 
@@ -20,7 +20,7 @@ class ProbeResults:
     count: int = 0
 
 
-def active(container: Mapping[str, Any], run: Run) -> Iterator[str]:
+def active(container: Mapping[str, Any], run: ContainerRun) -> Iterator[str]:
     """The kinds of probes that a running container needs now. The others wait until it has started."""
     if run.started is not None and run.alive:
         for kind in (READINESS, LIVENESS) if run.has_started else (STARTUP,):
@@ -28,7 +28,7 @@ def active(container: Mapping[str, Any], run: Run) -> Iterator[str]:
                 yield kind
 
 
-def first(probe: Mapping[str, Any], run: Run) -> ProbeResults:
+def first(probe: Mapping[str, Any], run: ContainerRun) -> ProbeResults:
     """The tally of a probe that has not been tried."""
     return ProbeResults((run.started or 0.0) + probe.get("initialDelaySeconds", 0))
 
@@ -39,7 +39,7 @@ def record_result(tally: ProbeResults, succeeded: bool, now: float, period: floa
     return replace(tally, due=now + period, succeeded=succeeded, count=count)
 
 
-def period_of(kind: str, probe: Mapping[str, Any], run: Run) -> float:
+def period_of(kind: str, probe: Mapping[str, Any], run: ContainerRun) -> float:
     """The seconds between two attempts. While a container is not ready, there is one at least every second."""
     period = float(probe.get("periodSeconds", 10))
     return min(period, 1.0) if kind == READINESS and not run.ready else period

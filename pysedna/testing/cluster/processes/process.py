@@ -23,7 +23,7 @@ class Process:
     """One run of a container.
 
     `launch` describes it (see `launching`), and is written to `file` for `kubectl exec` and probes. `report` is called
-    with changes to its `Run` when it has started and when it has ended, on a thread of this object.
+    with changes to its `ContainerRun` when it has started and when it has ended, on a thread of this object.
     Raises OSError if no process can be started, or the disk is full.
     """
 

@@ -19,7 +19,7 @@ from pysedna.testing.cluster.processes.layout import Layout
 from pysedna.testing.cluster.processes.options import ProcessOptions
 from pysedna.testing.cluster.processes.pod_processes import PodProcesses
 from pysedna.testing.cluster.processes.pods import PodStep, sync_pod
-from pysedna.testing.cluster.processes.runs import REFUSED, Run, run_from_status, with_probes
+from pysedna.testing.cluster.processes.runs import REFUSED, ContainerRun, run_from_status, with_probes
 from pysedna.testing.cluster.statuses import write_pod_status
 
 _SOON = 0.05
@@ -116,7 +116,7 @@ class ProcessRunner:
         host = self._nodes[pod["spec"]["nodeName"]]
         return sync_pod(pod.to_dict(), known.runs, time.time(), self._options, pod_ip=known.address, host_ip=host)
 
-    def _start(self, pod: Mapping[str, Any], name: str, run: Run, known: PodProcesses) -> None:
+    def _start(self, pod: Mapping[str, Any], name: str, run: ContainerRun, known: PodProcesses) -> None:
         spec = pod["spec"]
         containers = [*(spec.get("initContainers") or ()), *spec["containers"]]
         container = next(entry for entry in containers if entry["name"] == name)

@@ -1,7 +1,7 @@
 """The runs of a container: its status, and when it is restarted. Pure functions.
 
-A `Run` is what the node knows about the latest run of a container. The node replaces it when the process starts or
-exits; `advance` derives the status from it, and says when to start the next one.
+A `ContainerRun` is what the node knows about the latest run of a container. The node replaces it when the process
+starts or exits; `advance` derives the status from it, and says when to start the next one.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ _RETRY_SECONDS = 2.0
 
 
 @dataclass(frozen=True, slots=True)
-class Run:
+class ContainerRun:
     """One run of a container. Times are seconds since 1970, None if it has not happened yet.
 
     `restarts` counts the runs before it, `crashes` those that followed each other quickly. `reason` and `message`: why
@@ -59,21 +59,23 @@ class Step:
     """The status of a container, the run to start now, and when to look again."""
 
     status: Json
-    start: Run | None = None
+    start: ContainerRun | None = None
     wake: float | None = None
 
 
-def advance(status: Json, run: Run | None, restart: str, now: float, *, uid: str, backoff: tuple[float, float]) -> Step:
+def advance(
+    status: Json, run: ContainerRun | None, restart: str, now: float, *, uid: str, backoff: tuple[float, float]
+) -> Step:
     """Derive the status of a container from its latest run.
 
     `restart`: its restart policy. `backoff`: the shortest and the longest delay of a restart, apart from the first.
     """
     if run is None:
-        return Step(status, start=Run())
+        return Step(status, start=ContainerRun())
     state = _state(run, status, uid)
     if run.reason == REFUSED:
         due = (run.ended or now) + _RETRY_SECONDS
-        again = Run(run.restarts, run.crashes, run.last_state)
+        again = ContainerRun(run.restarts, run.crashes, run.last_state)
         return Step(state, start=again) if due <= now else Step(state, wake=due)
     if run.ended is None or not restarts(restart, run.exit_code):
         return Step(state)
@@ -81,7 +83,7 @@ def advance(status: Json, run: Run | None, restart: str, now: float, *, uid: str
     long = run.started is not None and run.ended - run.started >= 2 * backoff[1]
     crashes = 1 if long else run.crashes + 1
     delay = restart_delay(crashes, base=backoff[0], longest=backoff[1])
-    following = Run(run.restarts + 1, crashes, state["state"])
+    following = ContainerRun(run.restarts + 1, crashes, state["state"])
     if run.ended + delay <= now:
         return Step(_state(following, status, uid), start=following)
     message = f"back-off {delay:g}s restarting failed container={status['name']}"
@@ -89,28 +91,28 @@ def advance(status: Json, run: Run | None, restart: str, now: float, *, uid: str
     return Step({**state, "state": waiting, "lastState": state["state"]}, wake=run.ended + delay)
 
 
-def run_from_status(status: Mapping[str, Any], now: float) -> Run | None:
+def run_from_status(status: Mapping[str, Any], now: float) -> ContainerRun | None:
     """The latest run of a container according to its status, for a node that was restarted. None: it never ran."""
     restarts, last, state = status["restartCount"], status.get("lastState") or {}, status["state"]
     if "running" in state:
         started = unix_time(state["running"].get("startedAt"), now)
         message = "The node was restarted, and the container with it"
-        return Run(restarts, 0, last, started, now, LOST, "ContainerStatusUnknown", message)
+        return ContainerRun(restarts, 0, last, started, now, LOST, "ContainerStatusUnknown", message)
     ended = state.get("terminated")
     if ended is None and "terminated" in last:  # it was waiting for its restart
         ended, last = last["terminated"], {}
     if ended is None:
         return None
     started, finished = unix_time(ended.get("startedAt"), now), unix_time(ended.get("finishedAt"), now)
-    return Run(restarts, 0, last, started, finished, ended.get("exitCode", 0), ended.get("reason", ""))
+    return ContainerRun(restarts, 0, last, started, finished, ended.get("exitCode", 0), ended.get("reason", ""))
 
 
-def with_probes(run: Run, container: Mapping[str, Any]) -> Run:
+def with_probes(run: ContainerRun, container: Mapping[str, Any]) -> ContainerRun:
     """A run that is about to start: what is probed has to succeed first."""
     return replace(run, has_started="startupProbe" not in container, ready="readinessProbe" not in container)
 
 
-def _state(run: Run, status: Json, uid: str) -> Json:
+def _state(run: ContainerRun, status: Json, uid: str) -> Json:
     """The status that describes a run."""
     running = run.started is not None and run.ended is None
     result = {

@@ -10,10 +10,10 @@ import pytest
 
 from pysedna.testing.cluster.processes.options import ProcessOptions
 from pysedna.testing.cluster.processes.pods import PodStep, sync_pod
-from pysedna.testing.cluster.processes.runs import REFUSED, Run, run_from_status, with_probes
+from pysedna.testing.cluster.processes.runs import REFUSED, ContainerRun, run_from_status, with_probes
 
 T0 = 1_800_000_000.0
-RUNNING = Run(started=T0)
+RUNNING = ContainerRun(started=T0)
 SUCCEEDED, FAILED = (replace(RUNNING, ended=T0, exit_code=code) for code in (0, 3))
 SIDECAR = {"name": "sidecar", "restartPolicy": "Always"}
 
@@ -25,7 +25,7 @@ def pod(*, deleted: bool = False, **spec: Any) -> dict[str, Any]:
     return {"metadata": metadata, "spec": {"containers": [{"name": "main", "image": "i"}], **spec}}
 
 
-def step(pod: Mapping[str, Any], after: float = 0.0, **runs: Run) -> PodStep:
+def step(pod: Mapping[str, Any], after: float = 0.0, **runs: ContainerRun) -> PodStep:
     return sync_pod(pod, runs, T0 + after, ProcessOptions(), pod_ip="127.244.0.2", host_ip="127.243.0.1")
 
 
@@ -36,7 +36,7 @@ def main(found: PodStep) -> dict[str, Any]:
 
 def test_a_new_pod_starts_its_containers() -> None:
     found = step(pod(containers=[{"name": "a"}, {"name": "b"}]))
-    assert found.start == {"a": Run(), "b": Run()}
+    assert found.start == {"a": ContainerRun(), "b": ContainerRun()}
     assert found.status["phase"] == "Pending"
 
 
@@ -44,7 +44,7 @@ def test_a_new_pod_starts_its_containers() -> None:
     ("runs", "starts"),
     [
         ({}, ["one"]),
-        ({"one": Run()}, []),
+        ({"one": ContainerRun()}, []),
         ({"one": RUNNING}, []),
         ({"one": FAILED}, ["one"]),
         ({"one": SUCCEEDED}, ["sidecar"]),
@@ -52,7 +52,7 @@ def test_a_new_pod_starts_its_containers() -> None:
         ({"one": SUCCEEDED, "sidecar": RUNNING}, ["main"]),
     ],
 )
-def test_init_containers_run_one_after_the_other(runs: dict[str, Run], starts: list[str]) -> None:
+def test_init_containers_run_one_after_the_other(runs: dict[str, ContainerRun], starts: list[str]) -> None:
     assert [*step(pod(initContainers=[{"name": "one"}, SIDECAR]), **runs).start] == starts
 
 
@@ -66,7 +66,9 @@ def test_init_containers_run_one_after_the_other(runs: dict[str, Run], starts: l
         ("Never", FAILED, "Failed", False),
     ],
 )
-def test_the_restart_policy_decides_what_follows_an_exit(policy: str, run: Run, phase: str, restarts: bool) -> None:
+def test_the_restart_policy_decides_what_follows_an_exit(
+    policy: str, run: ContainerRun, phase: str, restarts: bool
+) -> None:
     found = step(pod(restartPolicy=policy), main=run)
     assert (found.status["phase"], bool(found.start)) == (phase, restarts)
 
@@ -93,11 +95,11 @@ def test_a_long_run_resets_the_delay() -> None:
 
 
 def test_a_refused_container_says_why_and_is_tried_again() -> None:
-    refused = Run(ended=T0, reason=REFUSED, message="no command")
+    refused = ContainerRun(ended=T0, reason=REFUSED, message="no command")
     found = step(pod(restartPolicy="Never"), 1, main=refused)
     assert main(found)["state"] == {"waiting": {"reason": "CreateContainerConfigError", "message": "no command"}}
     assert (found.status["phase"], found.start, found.wake) == ("Pending", {}, T0 + 2)
-    assert step(pod(restartPolicy="Never"), 2, main=refused).start == {"main": Run()}
+    assert step(pod(restartPolicy="Never"), 2, main=refused).start == {"main": ContainerRun()}
 
 
 def test_a_container_is_ready_when_its_probes_have_succeeded() -> None:
@@ -149,7 +151,7 @@ def test_sidecars_end_after_the_other_containers() -> None:
 
 
 @pytest.mark.parametrize("run", [SUCCEEDED, FAILED, None], ids=["succeeded", "failed", "never ran"])
-def test_a_restarted_node_learns_from_the_status_which_containers_have_ended(run: Run | None) -> None:
+def test_a_restarted_node_learns_from_the_status_which_containers_have_ended(run: ContainerRun | None) -> None:
     status = main(step(pod(restartPolicy="Never"), **({"main": run} if run else {})))
     found = run_from_status(status, T0)
     assert (found.exit_code, found.ended) == (run.exit_code, run.ended) if found and run else found is run

@@ -26,22 +26,22 @@ from pysedna.testing.cluster.processes.probes import (
     port_number,
     record_result,
 )
-from pysedna.testing.cluster.processes.runs import Run
+from pysedna.testing.cluster.processes.runs import ContainerRun
 
-RUN = Run(started=100.0, has_started=False, ready=False)
+RUN = ContainerRun(started=100.0, has_started=False, ready=False)
 ALL = {STARTUP: {}, READINESS: {}, LIVENESS: {}}
 
 
 @pytest.mark.parametrize(
     ("run", "expected"),
     [
-        (Run(), []),
+        (ContainerRun(), []),
         (RUN, [STARTUP]),
         (replace(RUN, has_started=True), [READINESS, LIVENESS]),
         (replace(RUN, ended=101.0), []),
     ],
 )
-def test_other_probes_wait_for_the_startup_probe(run: Run, expected: list[str]) -> None:
+def test_other_probes_wait_for_the_startup_probe(run: ContainerRun, expected: list[str]) -> None:
     assert [*active(ALL, run)] == expected
 
 

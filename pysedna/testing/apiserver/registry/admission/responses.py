@@ -16,7 +16,7 @@ class CallError(Exception):
 
 
 @dataclass(frozen=True, slots=True)
-class Verdict:
+class AdmissionResponse:
     """The response of a webhook. `error` is set if it denied the request."""
 
     error: ApiError | None = None
@@ -46,7 +46,7 @@ class _Review(msgspec.Struct, rename="camel"):
     response: _Response | None = None
 
 
-def read(name: str, uid: str, body: bytes, *, mutating: bool) -> Verdict:
+def read(name: str, uid: str, body: bytes, *, mutating: bool) -> AdmissionResponse:
     """Read the answer of the webhook `name` to the review `uid`. Raises CallError."""
     try:
         return _verdict(name, uid, msgspec.json.decode(body, type=_Review), mutating=mutating)
@@ -54,7 +54,7 @@ def read(name: str, uid: str, body: bytes, *, mutating: bool) -> Verdict:
         raise CallError(f"received invalid webhook response: {error}") from error
 
 
-def _verdict(name: str, uid: str, review: _Review, *, mutating: bool) -> Verdict:
+def _verdict(name: str, uid: str, review: _Review, *, mutating: bool) -> AdmissionResponse:
     response = review.response
     if response is None:
         raise ValueError("webhook response was absent")
@@ -71,8 +71,8 @@ def _verdict(name: str, uid: str, review: _Review, *, mutating: bool) -> Verdict
         raise ValueError(f"webhook returned response.{present} but not response.{absent}")
     warnings = response.warnings or []
     if not response.allowed:
-        return Verdict(error=_denial(name, response.status or _Status()), warnings=warnings)
-    return Verdict(patch=msgspec.json.decode(patch, type=list[Json]) if patch else [], warnings=warnings)
+        return AdmissionResponse(error=_denial(name, response.status or _Status()), warnings=warnings)
+    return AdmissionResponse(patch=msgspec.json.decode(patch, type=list[Json]) if patch else [], warnings=warnings)
 
 
 def _denial(name: str, status: _Status) -> ApiError:

@@ -17,7 +17,7 @@ from informers import ApiError, ForbiddenError, Json, ObjectKey
 from pysedna.admission.review import Request
 from pysedna.testing.apiserver.registry.admission.configurations import GROUP
 from pysedna.testing.apiserver.registry.admission.matching import conditions_match, wanted_version
-from pysedna.testing.apiserver.registry.admission.responses import CallError, Verdict, internal_error, read
+from pysedna.testing.apiserver.registry.admission.responses import AdmissionResponse, CallError, internal_error, read
 from pysedna.testing.apiserver.registry.kinds import built_in
 from pysedna.testing.apiserver.registry.patches import json_patch
 from pysedna.testing.apiserver.store import ResourceType, Store
@@ -97,7 +97,9 @@ class Review:
             for webhook in configuration.object.get("webhooks") or ():
                 yield f"{configuration.key.name}/{webhook['name']}", webhook
 
-    async def _send(self, webhook: Json, new: Json | None, old: Json | None, *, mutating: bool) -> Verdict | None:
+    async def _send(
+        self, webhook: Json, new: Json | None, old: Json | None, *, mutating: bool
+    ) -> AdmissionResponse | None:
         """Return the verdict of a webhook, or None if it is not asked or its failure is ignored. Raises ApiError."""
         uid, name = str(uuid.uuid4()), webhook["name"]
         request = msgspec.structs.replace(self._request, uid=uid, object=new, old_object=old)
