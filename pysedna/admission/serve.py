@@ -11,7 +11,6 @@ from pysedna.admission.functions import handler
 from pysedna.admission.review import Handler
 from pysedna.admission.server import AdmissionServer
 from pysedna.controller import ControllerError, Manager
-from pysedna.controller.manager.manager import runtime_of
 
 
 @checked
@@ -36,7 +35,7 @@ def server_for(
     manager: Manager, certificate: Certificate, address: str, extra: Mapping[str, Handler] | None = None
 ) -> AdmissionServer:
     """Return a server, not yet started, for the webhooks of `manager` and the `extra` handlers."""
-    runtime = runtime_of(manager)
+    runtime = manager.runtime
     handlers = {webhook.path: handler(webhook, runtime.values) for webhook in manager.webhooks()}
     handlers |= extra or {}
     conversions = manager.conversions()

@@ -10,7 +10,6 @@ from informers.support import checked
 from pysedna.controller import Manager, Result
 from pysedna.controller.loop.controller import run_once
 from pysedna.controller.loop.runtime import Values
-from pysedna.controller.manager.manager import use_stand_ins
 from pysedna.controller.tasks import ObjectTasks
 from pysedna.testing.permissions import AccessLog
 
@@ -45,7 +44,7 @@ def reconcile_once(
     log = AccessLog()
     manager = Manager(log.observe(client), name="test", http=None)
     setup(manager)
-    use_stand_ins(manager, lifespans)
+    manager.runtime.use_stand_ins(lifespans)
     controllers = {each.name: each for each in manager.controllers() if not isinstance(each.reconciler, ObjectTasks)}
     found = [controller for controller in controllers.values() if name in (None, controller.name)]
     if len(found) != 1:

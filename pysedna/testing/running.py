@@ -12,7 +12,6 @@ from informers.objects import Namespaces
 from informers.support import checked
 from pysedna.controller import LeaderElection, Manager
 from pysedna.controller.loop.runtime import Values
-from pysedna.controller.manager.manager import use_stand_ins
 from pysedna.testing.permissions import AccessLog
 
 
@@ -50,7 +49,7 @@ def running_manager(
         log.observe(client), name="test", namespaces=namespaces, leader_election=leader_election, http=None
     )
     setup(manager)
-    use_stand_ins(manager, lifespans)
+    manager.runtime.use_stand_ins(lifespans)
     with ThreadPoolExecutor(thread_name_prefix="manager") as thread:
         run = thread.submit(manager.run, stop)
         try:

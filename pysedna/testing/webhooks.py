@@ -18,7 +18,6 @@ from informers.objects import as_mapping
 from informers.support import checked
 from pysedna.controller import Manager
 from pysedna.controller.loop.runtime import Values
-from pysedna.controller.manager.manager import runtime_of, use_stand_ins
 from pysedna.controller.webhooks.configurations import (
     API_VERSION,
     MUTATING,
@@ -78,10 +77,10 @@ def local_webhooks(
         probe.configure([])
         yield
         return
-    use_stand_ins(manager, lifespans)
+    manager.runtime.use_stand_ins(lifespans)
     with ExitStack() as stack:
         if manager.webhooks():
-            stack.enter_context(runtime_of(manager).opened())
+            stack.enter_context(manager.runtime.opened())
         certificate, key = self_signed(Path(stack.enter_context(TemporaryDirectory(prefix="pysedna-"))), _HOST)
         handlers = {f"/{kind}": partial(probe.answer, kind) for kind in (MUTATING, VALIDATING)}
         server = stack.enter_context(server_for(manager, Certificate(certificate, key), f"{_HOST}:0", handlers))

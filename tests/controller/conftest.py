@@ -31,5 +31,5 @@ def run() -> Iterator[RunManager]:
 def patient_shutdown(monkeypatch: pytest.MonkeyPatch) -> None:
     """Lets a manager that ends finish what it would skip on a busy machine in order to exit soon."""
     for limit in ("_EXTRA_SECONDS", "_FLUSH_SECONDS", "_LAST_EVENT_SECONDS"):
-        monkeypatch.setattr(f"pysedna.controller.manager.manager.{limit}", TIMEOUT)
+        monkeypatch.setattr(f"pysedna.controller.manager.lifecycle.{limit}", TIMEOUT)
     monkeypatch.setattr("pysedna.controller.manager.election._LOOKUP_TIMEOUT", TIMEOUT)

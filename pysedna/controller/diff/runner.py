@@ -27,7 +27,7 @@ from pysedna.controller.errors import ControllerError
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.controller import Controller
 from pysedna.controller.loop.seen_secrets import SECRET
-from pysedna.controller.manager.manager import Manager, runtime_of
+from pysedna.controller.manager.manager import Manager
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
 from pysedna.controller.tasks import ObjectTasks
 
@@ -64,7 +64,7 @@ class Runner:
     """Previews the objects of `manager`, whose client must have the backend of `dry_run`."""
 
     def __init__(self, manager: Manager, dry_run: DryRun, *, lifespans: bool) -> None:
-        self._manager, self._dry_run, self._runtime = manager, dry_run, runtime_of(manager)
+        self._manager, self._dry_run, self._runtime = manager, dry_run, manager.runtime
         self._lifespans = self._runtime.values if lifespans else _ClosedLifespans(dry_run)
         self._known_secrets: dict[str, Any] = {}
         if not lifespans:

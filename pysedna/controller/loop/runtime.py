@@ -42,6 +42,13 @@ class Runtime:
         self._stack, self._users = ExitStack(), 0
         self._on_early_end = on_early_end
 
+    def use_stand_ins(self, stand_ins: Values | None) -> None:
+        """Give lifespans these values instead of running them. Raises ValueError for a lifespan that was not added."""
+        for lifespan, value in (stand_ins or {}).items():
+            if lifespan not in self.lifespans:
+                raise ValueError(f"lifespans: setup does not pass {lifespan!r} to manager.lifespan")
+            self.values[lifespan] = value
+
     def loop(self) -> EventLoop:
         """Return the event loop, which is started on first use."""
         from pysedna.controller.loop.event_loop import EventLoop  # here, because few controllers need asyncio

@@ -1,20 +1,16 @@
-"""The manager: runs controllers and other runnables on one client, and starts and stops them in the right order.
+"""The manager: runs controllers and other runnables on one client and one set of caches.
 
-Health checks are served first, and a controller starts when its own caches have synced. On the way down, the lease is
-released only after the workers have finished, so that no other replica leads while they still act.
+This module has the methods that add controllers and runnables. `lifecycle` starts and stops them, `watched` finds their
+informers, and `declarations` collects webhooks, conversions and permissions.
 """
 
 from __future__ import annotations
 
 import inspect
-import logging
 import threading
-import time
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
-from dataclasses import replace
-from functools import lru_cache, partial
-from queue import Empty, SimpleQueue
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, TypedDict, TypeVar, Unpack, overload
 
 from informers import (
@@ -24,74 +20,50 @@ from informers import (
     Object,
     ObjectKey,
     ReflectorConfig,
-    SharedInformer,
     SharedInformerFactory,
     kind_of,
 )
-from informers.cache import by_reason
-from informers.metrics import PrometheusEventMetrics, PrometheusInformerMetrics
-from informers.objects import Namespaces, as_key, as_namespace, as_namespaces
-from informers.record import EventBroadcaster, EventRecord, EventRecorder
+from informers.metrics import PrometheusInformerMetrics
+from informers.objects import Namespaces, as_key
+from informers.record import EventRecord, EventRecorder
 from informers.support import checked
 from leaderelection import NotLeading
-from leaderelection.metrics import PrometheusElectorMetrics
 from pysedna.controller.children.marks import Adopt
 from pysedna.controller.children.owned import check_owns
 from pysedna.controller.context import Context
 from pysedna.controller.errors import (
-    Cancelled,
-    ControllerError,
     DuplicateName,
-    LeadershipLost,
     ManagerStopped,
-    RunnableFailed,
-    ShutdownTimeout,
 )
 from pysedna.controller.function import KeyReconciler, Reconcile, ReconcileResult, reconcile_function
-from pysedna.controller.loop.caches import Cache
-from pysedna.controller.loop.controller import Controller, Handler, KeyFilter
+from pysedna.controller.loop.controller import Controller, Handler
 from pysedna.controller.loop.metrics import CollectorRegistry, ControllerMetrics
-from pysedna.controller.loop.predicates import Predicate, owners
-from pysedna.controller.loop.references import NamedBy
-from pysedna.controller.loop.request_pool import RequestPool
-from pysedna.controller.loop.runtime import Lifespan, Runtime, Values, value_of
-from pysedna.controller.loop.watches import CacheOptions, Owns, Watch, every_object, own_key, to_all_keys
-from pysedna.controller.manager.catch_up import CatchUpMonitor, WhenCurrent
-from pysedna.controller.manager.election import Campaign, LeaderElection
-from pysedna.controller.manager.health import Check, HealthServer, Page
-from pysedna.controller.manager.runnables import Runnable, RunnableGroup
-from pysedna.controller.manager.sharding import Sharding
-from pysedna.controller.manager.signals import on_signals
-from pysedna.controller.manager.switch_interval import SwitchInterval
-from pysedna.controller.rbac.declarations import Permit, controller_permits, declared_permit, election_permits
-from pysedna.controller.rbac.permission import Permission, without_redundant
-from pysedna.controller.rbac.resources import Definition, Resources
-from pysedna.controller.rbac.roles import RolePermit
+from pysedna.controller.loop.predicates import Predicate
+from pysedna.controller.loop.runtime import Lifespan, value_of
+from pysedna.controller.loop.watches import CacheOptions, Owns, Watch, own_key
+from pysedna.controller.manager.catch_up import WhenCurrent
+from pysedna.controller.manager.declarations import Declarations
+from pysedna.controller.manager.election import LeaderElection
+from pysedna.controller.manager.health import Check, Page
+from pysedna.controller.manager.lifecycle import Lifecycle
+from pysedna.controller.manager.runnables import Runnable
+from pysedna.controller.manager.watched import WatchedKinds
+from pysedna.controller.rbac.declarations import controller_permits, election_permits
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
 from pysedna.controller.reconciler.spec import ReconcilerSpec, default_name
 from pysedna.controller.reconciler.verdicts import Verdicts
 from pysedna.controller.tasks import ObjectTasks, TaskContext
-from pysedna.controller.webhooks.conversion import Conversion, check_addition
-from pysedna.controller.webhooks.request import AdmissionRequest, Operation
-from pysedna.controller.webhooks.webhook import FailurePolicy, Webhook
 from workqueue import Clock, MonotonicClock, RateLimiter, WorkQueue
 from workqueue.arguments import Rule, rule_for
-from workqueue.clock import Deadline, validate_delay
-from workqueue.fork import after_fork
+from workqueue.clock import validate_delay
 from workqueue.metrics import PrometheusQueueMetrics
 
 if TYPE_CHECKING:
-    from leaderelection import Assignment, Leadership
+    from leaderelection import Leadership
 
 T = TypeVar("T")
-S = TypeVar("S")
 
-_log = logging.getLogger(__name__)
-_POLL = 0.05
 _ASYNC_WORKERS = 16
-_EXTRA_SECONDS = 2.0  # for the caches and the election to stop, beyond the graceful time
-_FLUSH_SECONDS = 5.0
-_LAST_EVENT_SECONDS = 0.25  # to record that the lease was lost
 _LIFESPAN = Rule("a function of (manager) with @contextmanager or @asynccontextmanager", rule_for(Lifespan).accepts)
 
 
@@ -122,11 +94,7 @@ class ReconcilerOptions(WorkerOptions, total=False):
     cache: CacheOptions | None
 
 
-class _Stop(Exception):
-    """The manager was asked to stop."""
-
-
-class Manager:
+class Manager(Declarations):
     """Runs controllers and other runnables on one client and one set of caches, like controller-runtime's manager.
 
     They may be added before `run` or while it runs.
@@ -174,10 +142,9 @@ class Manager:
         validate_delay(resync, "resync")
         if not name:
             raise ValueError('name: expected a name such as "shop", got ""')
+        super().__init__(name, namespaces)
         self.client = client
-        self.name = name
         self.registry = registry if registry is not None else CollectorRegistry()
-        self.namespaces = as_namespaces(namespaces, "namespaces")
         self.informers = SharedInformerFactory(
             client,
             namespace=self.namespaces,
@@ -185,74 +152,34 @@ class Manager:
             reflector_config=reflector_config,
         )
         self._clock = clock if clock is not None else MonotonicClock()
-        self._webhooks: dict[str, Webhook] = {}  # by path
-        self._conversions: list[Conversion] = []
-        # Functions, because permits may depend on the scope and the subresources of kinds, which come with the CRDs.
-        self._permits: list[Callable[[Resources], Iterable[Permit | RolePermit]]] = []
-        self._verdicts = Verdicts()
-        self._requests = RequestPool(name)
-        self._graceful_timeout, self._resync = graceful_timeout, resync
-        self._inbox: SimpleQueue[str | BaseException] = SimpleQueue()
-        self._lock = threading.Lock()
+        self._resync = resync
         self._controllers: dict[str, Controller] = {}
-        self._transforms: list[Callable[[Object], Object]] = []
-        self._begun = self._caches_started = False
-        self._abandoned = threading.Event()
-        self._switch_interval = SwitchInterval()
-        self._runtime = Runtime(self, name, partial(self._on_failure, Runtime.name))
-        self._base_runnables = RunnableGroup(name, self._on_failure)
-        self._lifespan_failure: RunnableFailed | None = None  # the inbox is not read during shutdown
-        self._base_runnables.add(self._runtime)
-        self._others = RunnableGroup(f"{name}-others", self._on_failure)
-        self._leaders = RunnableGroup(f"{name}-leaders", self._on_failure)
-        self._members = RunnableGroup(f"{name}-members", self._on_failure)  # what works on a share of the keys
-        self._sharding: Sharding | None = None
-        self._events = EventBroadcaster(client, on_result=PrometheusEventMetrics(self.registry))
-        self._campaign: Campaign | None = None
-        self._monitor: CatchUpMonitor | None = None
+        self._watched = WatchedKinds(client, self.informers, self.namespaces)
+        self._verdicts = Verdicts()
+        self._lifecycle = Lifecycle(
+            self,
+            name,
+            client,
+            self.informers,
+            self.controllers,
+            leader_election=leader_election,
+            http=http,
+            graceful_timeout=graceful_timeout,
+            registry=self.registry,
+            clock=self._clock,
+        )
+        self._campaign = self._lifecycle.campaign
+        self.runtime = self._lifecycle.runtime  # for the webhook server and the test tools
         if leader_election is not None:
             lease = as_key(leader_election.lock)
             self._permits.append(lambda resources: election_permits(lease))
-            catch_up_timeout = 2 * leader_election.config.lease_duration
-            self._monitor = CatchUpMonitor(
-                self._required_informers, can_work=self._can_lead, max_wait=catch_up_timeout, clock=self._clock
-            )
-            assignments: SimpleQueue[Assignment] = SimpleQueue()
-            self._campaign = Campaign(
-                leader_election,
-                client,
-                self._leaders,
-                members=self._members,
-                on_assigned=assignments.put,
-                on_elected=self._catch_up,
-                on_failure=self._inbox.put,
-                recorder=self.recorder(name),
-                metrics=PrometheusElectorMetrics(registry=self.registry),
-            )
-            if leader_election.sharded:
-                self._sharding = Sharding(
-                    assignments, self._campaign, self.controllers, catch_up=self._catch_up, registry=self.registry
-                )
-                self._members.add(self._sharding)
         self._metrics = ControllerMetrics(self.registry)
         self._queue_metrics = PrometheusQueueMetrics(registry=self.registry, labels=("name", "controller"))
-        self._checks: dict[str, dict[str, Check]] = {
-            "healthz": {"ping": _ping},
-            "readyz": {"caches": self._check_caches},
-        }
-        if self._campaign is not None:
-            self._checks["healthz"]["leader-election"] = self._campaign.elector.check
-        self._pages: dict[str, Page] = {}
-        self._http = HealthServer(http, self._checks, self.registry, self._pages) if http is not None else None
-        after_fork(self, Manager._after_fork)
-
-    def _after_fork(self) -> None:
-        self._lock = threading.Lock()
 
     @property
     def http_address(self) -> str | None:
         """`host:port` of the health endpoints while they are served, otherwise None."""
-        return self._http.address if self._http is not None else None
+        return self._lifecycle.http.address if self._lifecycle.http is not None else None
 
     @property
     def clock(self) -> Clock:
@@ -349,12 +276,15 @@ class Manager:
             manages,
         )
         with self._adding(name, options):
-            handler = ObjectReconciler(spec, own, cache_of=self._cache, clock=self._clock, verdicts=self._verdicts)
+            handler = ObjectReconciler(
+                spec, own, cache_of=self._watched.cache, clock=self._clock, verdicts=self._verdicts
+            )
             controller = self._add_controller(name, handler, [*handler.watches, *watches], owned, options)
             handler.attach(controller)
         # A standby has the same objects in its cache. It reports 0, so that the sum over all replicas is right.
-        is_active = self.is_leader if self._group(options) is self._leaders else lambda: True
-        is_ours = self._key_filter(options)
+        is_leader_only = self._lifecycle.controller_group(controller.needs_leadership) is self._lifecycle.leaders
+        is_active = self.is_leader if is_leader_only else lambda: True
+        is_ours = self._lifecycle.key_filter(controller.needs_leadership)
         self._metrics.register_paused(name, lambda: handler.count_paused(is_ours) if is_active() else 0)
         self._permits.append(partial(spec.permits, own))
         return controller
@@ -397,7 +327,7 @@ class Manager:
         options["workers"] = _workers(options.get("workers"), function)
         own, owned = _own_watch(kind, predicates, cache), _as_owns(owns)
         with self._adding(name, options):
-            sources = [own, *(self._watch_children(child, kind) for child in owned), *watches]
+            sources = [own, *(self._watched.watch_children(child, kind) for child in owned), *watches]
             handler = KeyReconciler(function)
             return self._add_controller(name, handler, sources, owned, options)
 
@@ -449,9 +379,9 @@ class Manager:
                     controller.enqueue(key)
 
         with self._adding(name, {}):
-            tasks = ObjectTasks(name, function, self._cache(own), self._runtime, reconcile)
+            tasks = ObjectTasks(name, function, self._watched.cache(own), self.runtime, reconcile)
             tasks.enqueue = self._add_controller(name, tasks, [own], [], {}).enqueue
-            self._group({}).add(tasks)
+            self._lifecycle.controller_group().add(tasks)
 
     @checked
     def lifespan(self, function: Annotated[Lifespan[Any], _LIFESPAN]) -> None:
@@ -467,12 +397,7 @@ class Manager:
         :raises ManagerStopped: the manager has been started
         :raises TypeError: it is a generator or coroutine function without a decorator of `contextlib`
         """
-        with self._lock:
-            if self._begun:
-                raise ManagerStopped(f"cannot add a lifespan: manager {self.name!r} has been started")
-            if function in self._runtime.lifespans:
-                raise DuplicateName(f"manager {self.name!r} already has the lifespan {function!r}")
-            self._runtime.lifespans.append(function)
+        self._lifecycle.add_lifespan(function)
 
     def state(self, lifespan: Lifespan[T]) -> T:
         """Return the value of a lifespan, for a later lifespan or a runnable.
@@ -480,190 +405,46 @@ class Manager:
         :param lifespan: the function that was passed to `lifespan`
         :raises ControllerError: it is not open
         """
-        return value_of(self._runtime.values, lifespan)
+        return value_of(self.runtime.values, lifespan)
 
     @contextmanager
     def _adding(self, name: str, options: WorkerOptions) -> Iterator[None]:
         """Raise unless a controller of this name can be added. The block adds it, and it is started afterwards."""
-        group = self._group(options)
+        group = self._lifecycle.controller_group(options.get("needs_leadership", True))
         if group.stop.is_set():
             raise ManagerStopped(f"cannot add controller {name!r}: manager {self.name!r} is stopping")
-        with self._lock:
+        with self._lock, self._lifecycle.adding_informers():
             if name in self._controllers:
                 raise DuplicateName(f"manager {self.name!r} already has a controller named {name!r}")
             yield
-            if self._caches_started:
-                self.informers.start()
         group.add(self._controllers[name])
-
-    def _group(self, options: WorkerOptions) -> RunnableGroup:
-        """Return the group that runs a controller with these options."""
-        if not options.get("needs_leadership", True):
-            return self._others
-        return self._leaders if self._sharding is None else self._members
-
-    def _key_filter(self, options: WorkerOptions) -> KeyFilter:
-        if self._sharding is not None and self._group(options) is self._members:
-            return self._sharding.has
-        return lambda key: True
 
     def _add_controller(
         self, name: str, handler: Handler, watches: list[Watch], owns: list[Owns], options: WorkerOptions
     ) -> Controller:
         own, *others = watches
         keywords: dict[str, Any] = {**options}
-        limiter = keywords.pop("rate_limiter", None)
+        limiter, needs_leadership = keywords.pop("rate_limiter", None), options.get("needs_leadership", True)
         self._controllers[name] = Controller(
             name,
             handler,
-            [(self._bind(watch, own), self._informer(watch)) for watch in watches],
+            [(self._watched.bind(watch, own), self._watched.informer(watch)) for watch in watches],
             client=self.client,
             queue=WorkQueue(name, rate_limiter=limiter, clock=self._clock, metrics=self._queue_metrics),
             clock=self._clock,
-            gate=self._leader_gate if options.get("needs_leadership", True) else self._gate,
-            is_ours=self._key_filter(options),
+            gate=self._lifecycle.gate(needs_leadership),
+            is_ours=self._lifecycle.key_filter(needs_leadership),
             metrics=self._metrics,
-            runtime=self._runtime,
+            runtime=self.runtime,
             recorder=self.recorder(name),
             resync=self._resync,
             selected_only=isinstance(handler, KeyReconciler),
-            run_all=self._requests.run_all,
+            run_all=self._lifecycle.requests.run_all,
             **keywords,
         )
-        self._runtime.threads += self._controllers[name].status().workers
+        self.runtime.threads += self._controllers[name].status().workers
         self._permits.append(partial(controller_permits, own, others, owns))
         return self._controllers[name]
-
-    @overload
-    def webhook(
-        self,
-        kind: type[T],
-        *,
-        default: Callable[[T, AdmissionRequest[T]], None] | None = None,
-        validate: Callable[[T, AdmissionRequest[T]], None] | None = None,
-        operations: Sequence[Operation] = ("CREATE", "UPDATE"),
-        failure_policy: FailurePolicy = "Fail",
-    ) -> None: ...
-    @overload
-    def webhook(
-        self,
-        kind: tuple[str, str],
-        *,
-        default: Callable[[dict[str, Any], AdmissionRequest[dict[str, Any]]], None] | None = None,
-        validate: Callable[[dict[str, Any], AdmissionRequest[dict[str, Any]]], None] | None = None,
-        operations: Sequence[Operation] = ("CREATE", "UPDATE"),
-        failure_policy: FailurePolicy = "Fail",
-    ) -> None: ...
-    @checked
-    def webhook(
-        self,
-        kind: Kind,
-        *,
-        default: Callable[[Any, AdmissionRequest[Any]], None] | None = None,
-        validate: Callable[[Any, AdmissionRequest[Any]], None] | None = None,
-        operations: Sequence[Operation] = ("CREATE", "UPDATE"),
-        failure_policy: FailurePolicy = "Fail",
-    ) -> None:
-        """Declare admission webhooks: functions of (object, request) that the API server calls before it stores a kind.
-
-        `pysedna run` serves them on every replica; in a program of your own, call `pysedna.admission.serve_webhooks`.
-        They run on several threads at once, may be called repeatedly for one write, and must have no side effects. An
-        exception denies the request. They are not called for subresources such as status and scale, nor for an update
-        that only removes finalizers from an object that is being deleted.
-
-        :param kind: a model class; or (api_version, kind), for which the functions get dicts
-        :param default: changes the object in place. Only its changes are stored: fields that the class lacks are kept,
-            and the defaults of the class are not added
-        :param validate: calls `AdmissionRequest.deny` for each problem. It sees the object after all defaults
-        :param operations: when the functions are called. For "DELETE", `validate` gets the stored object
-        :param failure_policy: whether writes fail ("Fail") or pass ("Ignore") while no replica can be reached
-        :raises DuplicateName: the kind already has such a function
-        :raises TypeError: there is no function, or one is `async` or does not take two arguments
-        :raises ValueError: `operations` is empty, or `default` is combined with "DELETE"
-        """
-        functions = [(function, mutating) for function, mutating in ((default, True), (validate, False)) if function]
-        if not functions:
-            raise TypeError("webhook: expected default=, validate= or both")
-        added = [Webhook(kind, function, mutating, operations, failure_policy) for function, mutating in functions]
-        with self._lock:
-            if taken := [webhook.path for webhook in added if webhook.path in self._webhooks]:
-                raise DuplicateName(f"manager {self.name!r} already has a webhook at {taken[0]}")
-            self._webhooks |= {webhook.path: webhook for webhook in added}
-
-    def webhooks(self) -> list[Webhook]:
-        """Return the webhooks declared so far, one per function."""
-        return [*self._webhooks.values()]
-
-    @checked
-    def permit(
-        self,
-        kind: Kind | object,
-        *verbs: str,
-        subresource: str = "",
-        names: Sequence[str] = (),
-        namespace: str | None = None,
-    ) -> None:
-        """Declare requests that your own code sends, so that `permissions` includes them. This grants nothing.
-
-        It is the counterpart of a ``+kubebuilder:rbac`` marker.
-
-        Kubernetes lets a controller grant only what it holds. So pass each Role or ClusterRole that yours creates, as a
-        dict or a model and without verbs: its rules are added as they are. A RoleBinding or ClusterRoleBinding adds
-        "bind" on the role that it names. A ClusterRole with an ``aggregationRule`` adds "escalate" and "bind" on its
-        name, with which the controller could give itself any permission.
-
-        :param kind: a model class, or (api_version, kind); or a role or a binding
-        :param verbs: those of RBAC, such as "get". `Resource.replace` needs "update"; `Resource.apply` needs "patch",
-            and "create" for a new object
-        :param subresource: such as "status", "scale" or "log"
-        :param names: only the objects with these names. RBAC does not know the name in a `Resource.create`
-        :param namespace: by default that of the role or binding, or else those of the manager; `ALL_NAMESPACES` for
-            all. Ignored for a cluster-scoped kind
-        :raises ValueError: a kind has no verb or an unknown one, or a role or binding is invalid
-        """
-        as_namespace(namespace)
-        permit = declared_permit(kind, verbs, namespace, subresource, names)
-        self._permits.append(lambda resources: [permit])
-
-    @checked
-    def permissions(self, crds: Iterable[Definition] = ()) -> list[Permission]:
-        """Return what the controllers, leader election and `permit` need, sorted. Sends no request.
-
-        `rbac_manifests` turns the result into roles and bindings.
-
-        :param crds: the CustomResourceDefinitions of custom kinds, or their `informers.ResourceInfo`. A custom kind
-            that is not among them is taken to be namespaced, with the regular English plural as its resource name
-        """
-        resources = Resources(crds)
-        permits = [permit for declared in self._permits for permit in declared(resources)]
-        return without_redundant(each for permit in permits for each in permit.permissions(resources, self.namespaces))
-
-    @checked
-    def conversion(self, hub: type[T], spoke: type[S], *, to_hub: Callable[[S], T], from_hub: Callable[[T], S]) -> None:
-        """Declare how objects convert between two versions of a kind. `pysedna run` serves the conversion webhook.
-
-        A function gets its own copy of an object, and returns the other class with the `spec` filled in. The metadata
-        is carried over, and so is the status if both versions have the same schema for it. To keep a value that the
-        other version has no field for, add it to the annotations of the argument, and pop it on the way back.
-
-        The functions run on every replica, on several threads, before the caches have synced. They must not make
-        requests. If one raises, the request to the API server fails. See `pysedna.testing.assert_round_trips`.
-
-        :param hub: the class of the version that all others convert to and from, usually the stored one
-        :param spoke: the class of another version; call this method once for each
-        :param to_hub: returns a `hub` for a `spoke`
-        :param from_hub: returns a `spoke` for a `hub`
-        :raises ValueError: the classes are not two versions of one kind, the kind already has another hub, or the
-            spoke already has a conversion
-        """
-        conversion = Conversion(hub, spoke, to_hub=to_hub, from_hub=from_hub)
-        with self._lock:
-            check_addition(self._conversions, conversion)
-            self._conversions.append(conversion)
-
-    def conversions(self) -> list[Conversion]:
-        """Return the conversions declared so far."""
-        return [*self._conversions]
 
     @checked
     def recorder(self, component: str) -> EventRecorder:
@@ -671,7 +452,7 @@ class Manager:
 
         :param component: their source, which `kubectl describe` shows under "From"
         """
-        return self._events.recorder(component)
+        return self._lifecycle.events.recorder(component)
 
     @checked
     def add(self, runnable: Runnable, *, needs_leadership: bool = True, needs_caches: bool = True) -> None:
@@ -683,9 +464,9 @@ class Manager:
             `SharedInformer.is_current` then: a cache of a new leader may be older than its election
         :raises ManagerStopped: the manager is stopping or has stopped
         """
-        group = self._leaders if needs_leadership else self._others
+        group = self._lifecycle.leaders if needs_leadership else self._lifecycle.others
         # Runnables do not declare which caches they read, so they wait for all.
-        group.add(WhenCurrent(runnable, self._required_informers) if needs_caches else runnable)
+        group.add(WhenCurrent(runnable, self._lifecycle.required_informers) if needs_caches else runnable)
 
     @checked
     def add_health_check(self, name: str, check: Check) -> None:
@@ -694,7 +475,8 @@ class Manager:
         :param name: also serves it as /healthz/<name>; replaces a check of the same name
         :param check: fails by raising; called on an HTTP thread, and must not block for long
         """
-        self._checks["healthz"] = {**self._checks["healthz"], name: check}
+        checks = self._lifecycle.checks
+        checks["healthz"] = {**checks["healthz"], name: check}
 
     @checked
     def add_ready_check(self, name: str, check: Check) -> None:
@@ -703,7 +485,8 @@ class Manager:
         :param name: also serves it as /readyz/<name>; replaces a check of the same name
         :param check: fails by raising; called on an HTTP thread, and must not block for long
         """
-        self._checks["readyz"] = {**self._checks["readyz"], name: check}
+        checks = self._lifecycle.checks
+        checks["readyz"] = {**checks["readyz"], name: check}
 
     @checked
     def add_page(self, path: str, page: Page) -> None:
@@ -715,7 +498,7 @@ class Manager:
         """
         if not path.startswith("/"):
             raise ValueError(f"path: expected a path that begins with /, got {path!r}")
-        self._pages[path] = page
+        self._lifecycle.pages[path] = page
 
     def controllers(self) -> list[Controller]:
         """Return the controllers added so far."""
@@ -724,7 +507,7 @@ class Manager:
 
     def recent_events(self) -> list[tuple[float, EventRecord]]:
         """Return the last 200 events that this manager's recorders reported, with their Unix times, oldest first."""
-        return self._events.recent()
+        return self._lifecycle.events.recent()
 
     @property
     def identity(self) -> str:
@@ -773,212 +556,7 @@ class Manager:
         :raises RunnableFailed: a runnable or lifespan raised, or a new leader could update no controller's caches
         :raises ShutdownTimeout: something was still running after `graceful_timeout`
         """
-        with self._lock:
-            if self._begun:
-                raise ManagerStopped(f"manager {self.name!r} has already been run")
-            self._begun = True
-        failure: BaseException | None = None
-        with on_signals(self._inbox.put), self._switch_interval:
-            try:
-                self._start(stop)
-                address = self.http_address
-                _log.info("manager %s is running%s", self.name, f", see http://{address}/readyz" if address else "")
-                while True:
-                    self._pause(stop, 0.1)
-            except _Stop:
-                _log.info("manager %s is stopping", self.name)
-            except BaseException as error:  # noqa: BLE001 - raised again below, when everything has stopped
-                failure = error
-            stuck = self._shut_down(wait=not isinstance(failure, LeadershipLost))
-        if (failure := failure or self._lifespan_failure) is not None:
-            if stuck:
-                failure.add_note(f"still running: {', '.join(stuck)}")
-            raise failure
-        if stuck:
-            raise ShutdownTimeout(stuck, self._graceful_timeout)
-        _log.info("manager %s has stopped", self.name)
-
-    # Starting
-
-    def _start(self, stop: threading.Event | None) -> None:
-        self._pause(stop, 0.0)
-        if self._http is not None:
-            self._http.start()
-        self._events.start()
-        self._base_runnables.start()
-        while not self._runtime.is_open.wait(_POLL):
-            self._pause(stop, 0.0)
-        with self._lock:
-            self._caches_started = True
-            self.informers.start()
-        self._others.start()
-        # A replica on which no controller can work must not take the lease.
-        self._wait_for_caches(stop, or_until=self._can_lead)
-        self._pause(stop, 0.0)
-        if self._campaign is None:
-            self._leaders.start()
-        else:
-            self._campaign.start()  # starts the leaders when it has won
-        self._wait_for_caches(stop)
-
-    def _catch_up(self) -> None:
-        self.client.drop_idle_connections()  # if the watches have gone silent, these probably have too
-        self.informers.catch_up()
-        if self._monitor is not None:
-            with suppress(ManagerStopped):
-                self._group({}).add(self._monitor)
-
-    def _can_lead(self) -> bool:
-        return any(controller.needs_leadership and controller.is_ready() for controller in self.controllers())
-
-    def _wait_for_caches(self, stop: threading.Event | None, or_until: Callable[[], bool] = lambda: False) -> None:
-        next_warning, interval = time.monotonic() + 1.0, 0.005
-        while text := _describe_unsynced(self._required_informers()):
-            if or_until():
-                return
-            if time.monotonic() >= next_warning:
-                _log.warning("manager %s is waiting for caches to sync: %s", self.name, text)
-                next_warning, interval = time.monotonic() + 10.0, _POLL
-            self._pause(stop, interval)
-
-    def _required_informers(self) -> list[SharedInformer]:
-        """Return all informers but those of kinds that are not served, and optional for each of their controllers."""
-        caches = [cache for controller in self.controllers() for cache in controller.caches]
-        absent = {cache.informer for cache in caches if cache.is_absent()}
-        absent -= {cache.informer for cache in caches if not cache.options.optional}
-        return [informer for informer in self.informers.informers() if informer not in absent]
-
-    def _check_caches(self) -> str | None:
-        if not self._caches_started:
-            raise ControllerError("the caches have not been started")
-        informers, required = self.informers.informers(), self._required_informers()
-        if text := _describe_unsynced(required):
-            raise ControllerError(text)
-        # A cache that has synced but can no longer be updated may be stale.
-        statuses = [informer.status() for informer in required]
-        if text := by_reason((status.name, status.last_error) for status in statuses if status.last_error):
-            raise ControllerError(text)
-        if self._monitor is not None:
-            self._monitor.check()
-        absent = [informer.name for informer in informers if informer not in required]
-        return f"optional and not served: {', '.join(absent)}" if absent else None
-
-    def _pause(self, stop: threading.Event | None, seconds: float) -> None:
-        """Wait for `seconds`. Raises _Stop if the manager was asked to stop, or the error that ends it."""
-        try:
-            message = self._inbox.get(block=seconds > 0, timeout=seconds or None)
-        except Empty:
-            if stop is not None and stop.is_set():
-                raise _Stop from None
-            if seconds >= _POLL:  # not during the first second, when the caches keep the interpreter busy
-                self._switch_interval.adjust(time.monotonic())
-            return
-        if isinstance(message, BaseException):
-            raise message
-        _log.info("manager %s received %s", self.name, message)
-        raise _Stop
-
-    # Stopping
-
-    def _shut_down(self, *, wait: bool) -> list[str]:
-        seconds = self._graceful_timeout if wait else 0.0
-        deadline = Deadline(None if seconds < 0 else seconds)
-        if self._campaign is not None:
-            self._campaign.close()
-        stuck: list[str] = []
-        for group in (self._others, self._members, self._leaders):
-            group.request_stop()
-            stuck += group.join(deadline.left())
-        self._abandoned.set()  # for the reconciles that are still running
-        self._requests.close(wait=not stuck)
-        # The other parts stop within a second, so they get a little time even if none is left.
-        extra = _EXTRA_SECONDS if wait else 0.0
-        self.informers.stop(extra)
-        if self._http is not None:
-            self._http.stop()
-        if self._campaign is not None:
-            left = deadline.left()
-            self._campaign.cancel(None if left is None else left + extra)
-        if stuck:
-            threading.Thread(target=self._close_runtime, name=f"{self.name}-cleanup", daemon=True).start()
-        elif (unfinished := self._close_runtime(deadline.left())) and self._runtime.lifespans:
-            stuck = unfinished
-        left = deadline.left()
-        flush = _FLUSH_SECONDS if left is None else min(_FLUSH_SECONDS, max(left, 0.5))
-        self._events.stop(flush if wait else _LAST_EVENT_SECONDS)
-        return stuck
-
-    def _close_runtime(self, timeout: float | None = None) -> list[str]:
-        """Leave the lifespans and close the event loop, when nothing uses them any more."""
-        for group in (self._others, self._members, self._leaders):
-            group.join()
-        self._base_runnables.request_stop()
-        return self._base_runnables.join(timeout)
-
-    def _leader_gate(self) -> None:
-        if self._campaign is not None:
-            self._campaign.guard()
-        self._gate()
-
-    def _gate(self) -> None:
-        if self._abandoned.is_set():
-            raise Cancelled("the manager has stopped and no longer waits for this reconcile")
-
-    def _on_failure(self, name: str, error: BaseException) -> None:
-        failure = RunnableFailed(name, error)
-        failure.__cause__ = error
-        if name == Runtime.name:
-            self._lifespan_failure = failure
-        self._inbox.put(failure)
-
-    def _informer(self, watch: Watch) -> SharedInformer:
-        variant = ""
-        if watch.transform is not None:  # other readers of the kind must not get what it leaves
-            if watch.transform not in self._transforms:
-                self._transforms.append(watch.transform)
-            variant = f"transform {self._transforms.index(watch.transform) + 1}"
-        return self.informers.informer(
-            watch.kind,
-            namespace=self.namespaces if watch.namespaces is None else watch.namespaces,
-            label_selector=watch.labels,
-            field_selector=watch.fields,
-            metadata_only=watch.metadata_only,
-            managed_fields=watch.managed_fields,
-            transform=watch.transform,
-            variant=variant,
-        )
-
-    def _cache(self, watch: Watch) -> Cache:
-        return Cache(kind_of(watch.kind), watch, self._informer(watch))
-
-    def _bind(self, watch: Watch, own: Watch) -> Watch:
-        if watch.map is every_object:
-            return to_all_keys(watch, self._informer(own).lister.keys)
-        if not isinstance(watch.map, NamedBy):
-            return watch
-        via = watch.map.via and self._bind(watch.map.via, own)
-        referrers = via or own
-        model = referrers.kind if isinstance(referrers.kind, type) else Object
-        return replace(watch, map=watch.map.bind(self._informer(referrers), model, referrers.map))
-
-    def _watch_children(self, child: Owns, owner: Kind) -> Watch:
-        """Return the watch of a child kind. Whether the owner is namespaced is looked up at the first event."""
-        resource = self.client.resource(owner)
-        mapping = lru_cache(lambda: owners(owner, cluster_scoped=not resource.info().namespaced))
-        return Watch(child.kind, lambda obj: mapping()(obj), child.predicates, **child.keywords())
-
-
-def runtime_of(manager: Manager) -> Runtime:
-    """Return the event loop and the lifespans of a manager."""
-    return manager._runtime
-
-
-def use_stand_ins(manager: Manager, stand_ins: Values | None) -> None:
-    """Let lifespans have these values instead of running. For tests. Raises ValueError for one that was not added."""
-    for lifespan, value in (stand_ins or {}).items():
-        if lifespan not in manager._runtime.lifespans:
-            raise ValueError(f"lifespans: setup does not pass {lifespan!r} to manager.lifespan")
-        manager._runtime.values[lifespan] = value
+        self._lifecycle.run(stop)
 
 
 def _workers(given: int | None, function: object) -> int:
@@ -994,13 +572,3 @@ def _own_watch(kind: Kind, predicates: Sequence[Predicate], cache: CacheOptions 
 
 def _as_owns(owns: Sequence[Kind | Owns]) -> list[Owns]:
     return [child if isinstance(child, Owns) else Owns(child) for child in owns]
-
-
-def _describe_unsynced(informers: Iterable[SharedInformer]) -> str:
-    """Describe which caches have not synced and why; "" if all have."""
-    missing = [status for informer in informers if not (status := informer.status()).synced]
-    return by_reason((status.name, status.last_error or f"still {status.state}") for status in missing)
-
-
-def _ping() -> None:
-    """The default health check: passes whenever the process can answer."""

@@ -21,7 +21,6 @@ from pysedna.controller import Controller, Manager
 from pysedna.controller.loop.async_client import awaiting_stack
 from pysedna.controller.loop.controller import stepping, tick
 from pysedna.controller.loop.request_pool import RunAll
-from pysedna.controller.manager.manager import use_stand_ins
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
 from pysedna.controller.tasks import ObjectTasks
 from pysedna.testing.convergence.scenario import Scenario, Violation
@@ -102,7 +101,7 @@ class Process:
         # A resync would repair the effect of a missing watch, and so hide it.
         self._manager = Manager(scenario.accesses.observe(client), name=name, http=None, clock=clock, resync=0)
         scenario.setup(self._manager)
-        use_stand_ins(self._manager, scenario.lifespans)
+        self._manager.runtime.use_stand_ins(scenario.lifespans)
         controllers = self._manager.controllers()
         self.controllers = [each for each in controllers if not isinstance(each.reconciler, ObjectTasks)]
         for controller in controllers:

@@ -181,7 +181,7 @@ def test_a_running_reconcile_is_waited_for_and_nothing_new_begins(
     assert begun.wait(TIMEOUT)
     running.request_stop()
     assert running.is_running()
-    manager._leaders.stop.wait(TIMEOUT)
+    manager._lifecycle.leaders.stop.wait(TIMEOUT)
     release.set()
     assert running.wait() is None
     assert len(finished) == 1

@@ -1,0 +1,71 @@
+"""`WatchedKinds`: finds or creates the informer for each watch of a manager's controllers."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from functools import lru_cache
+
+from informers import (
+    Client,
+    Kind,
+    Object,
+    SharedInformer,
+    SharedInformerFactory,
+    kind_of,
+)
+from informers.objects import Namespaces
+from pysedna.controller.loop.caches import Cache
+from pysedna.controller.loop.predicates import owners
+from pysedna.controller.loop.references import NamedBy
+from pysedna.controller.loop.watches import Owns, Watch, every_object, to_all_keys
+
+
+class WatchedKinds:
+    """Controllers that watch a kind with the same options share one informer. The caller must hold the manager's lock.
+
+    :param namespaces: those of the manager, for a watch that names none
+    """
+
+    def __init__(self, client: Client, informers: SharedInformerFactory, namespaces: Namespaces) -> None:
+        self._client, self._informers, self._namespaces = client, informers, namespaces
+        self._transforms: list[Callable[[Object], Object]] = []
+
+    def informer(self, watch: Watch) -> SharedInformer:
+        """Return the informer for a watch."""
+        variant = ""
+        if watch.transform is not None:  # other readers of the kind must not get what it leaves
+            if watch.transform not in self._transforms:
+                self._transforms.append(watch.transform)
+            variant = f"transform {self._transforms.index(watch.transform) + 1}"
+        return self._informers.informer(
+            watch.kind,
+            namespace=self._namespaces if watch.namespaces is None else watch.namespaces,
+            label_selector=watch.labels,
+            field_selector=watch.fields,
+            metadata_only=watch.metadata_only,
+            managed_fields=watch.managed_fields,
+            transform=watch.transform,
+            variant=variant,
+        )
+
+    def cache(self, watch: Watch) -> Cache:
+        """Return the cache for a watch."""
+        return Cache(kind_of(watch.kind), watch, self.informer(watch))
+
+    def bind(self, watch: Watch, own: Watch) -> Watch:
+        """Connect `every_object` and `named_by` to their informers. `own` is the watch of the reconciled kind."""
+        if watch.map is every_object:
+            return to_all_keys(watch, self.informer(own).lister.keys)
+        if not isinstance(watch.map, NamedBy):
+            return watch
+        via = watch.map.via and self.bind(watch.map.via, own)
+        referrers = via or own
+        model = referrers.kind if isinstance(referrers.kind, type) else Object
+        return replace(watch, map=watch.map.bind(self.informer(referrers), model, referrers.map))
+
+    def watch_children(self, child: Owns, owner: Kind) -> Watch:
+        """Return the watch of a child kind. Whether the owner is namespaced is looked up at the first event."""
+        resource = self._client.resource(owner)
+        mapping = lru_cache(lambda: owners(owner, cluster_scoped=not resource.info().namespaced))
+        return Watch(child.kind, lambda obj: mapping()(obj), child.predicates, **child.keywords())
