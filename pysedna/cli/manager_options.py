@@ -26,6 +26,7 @@ from pysedna.cli.common import (
     seconds,
 )
 from pysedna.cli.config_file import config_option
+from pysedna.cli.switch_interval import adjusting_switch_interval
 from pysedna.cli.trace_export import export_traces
 
 if TYPE_CHECKING:
@@ -188,7 +189,8 @@ class ManagerOptions:
                 http=self.http or None,
             )
             setup(manager)
-            with export_traces(self.name):  # after setup, which may configure its own exporter
+            # Traces are exported only after setup, which may configure its own exporter.
+            with export_traces(self.name), adjusting_switch_interval():
                 try:
                     manager.run()
                 except (LeadershipLost, ShutdownTimeout) as error:

@@ -45,7 +45,6 @@ from pysedna.controller.manager.health import Check, HealthServer, Page
 from pysedna.controller.manager.runnables import RunnableGroup
 from pysedna.controller.manager.sharding import Sharding
 from pysedna.controller.manager.signals import on_signals
-from pysedna.controller.manager.switch_interval import SwitchInterval
 from workqueue import Clock
 from workqueue.clock import Deadline
 from workqueue.fork import after_fork
@@ -88,7 +87,6 @@ class Lifecycle:
         self._lock = threading.Lock()
         self._begun = self._caches_started = False
         self._abandoned = threading.Event()
-        self._switch_interval = SwitchInterval()
         self.requests = RequestPool(name)
         self.events = EventBroadcaster(client, on_result=PrometheusEventMetrics(registry))
         self.runtime = Runtime(owner, name, partial(self._on_failure, Runtime.name))
@@ -176,7 +174,7 @@ class Lifecycle:
                 raise ManagerStopped(f"manager {self._name!r} has already been run")
             self._begun = True
         failure: BaseException | None = None
-        with on_signals(self._inbox.put), self._switch_interval:
+        with on_signals(self._inbox.put):
             try:
                 self._start(stop)
                 address = self.http and self.http.address
@@ -268,8 +266,6 @@ class Lifecycle:
         except Empty:
             if stop is not None and stop.is_set():
                 raise _Stop from None
-            if seconds >= _POLL:  # not during the first second, when the caches keep the interpreter busy
-                self._switch_interval.adjust(time.monotonic())
             return
         if isinstance(message, BaseException):
             raise message

@@ -546,9 +546,6 @@ class Manager(Declarations):
         raised after everything was asked to stop. After LeadershipLost and ShutdownTimeout, code of this manager may
         still be running: exit the process.
 
-        In the main thread, it lowers `sys.setswitchinterval` while another thread computes, so that the caches keep up.
-        It leaves an interval other than Python's default alone.
-
         :param stop: may be omitted in the main thread, where SIGTERM and SIGINT stop the manager too
         :raises AddressUnavailable: it cannot listen on `http`
         :raises LeadershipLost: the lease was lost; the workers were not waited for

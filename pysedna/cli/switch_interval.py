@@ -13,13 +13,15 @@ import math
 import sys
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Self
 
 _log = logging.getLogger(__name__)
 _DEFAULT, _SHORT = 0.005, 0.00005
 _LONG_WAIT = _DEFAULT / 2
 _PROBES = 12  # among busy workers every second wait may be long, but beside a thread that computes they all are
+_FIRST_PROBE, _BETWEEN_PROBES = 1.0, 0.1  # seconds; at first, filling the caches keeps the interpreter busy
 _HOLD = 2.0  # seconds until the next probe, which needs the default interval
 
 
@@ -42,8 +44,7 @@ def _core_wait() -> float:
 class SwitchInterval:
     """Adjusts `sys.setswitchinterval`. A context manager that restores the default.
 
-    The setting belongs to the process. So this does nothing outside the main thread, or if the program has chosen an
-    interval itself.
+    The setting belongs to the whole process, so this does nothing if the program has chosen an interval itself.
     """
 
     def __init__(self, gil_wait: Callable[[], float] = _gil_wait, core_wait: Callable[[], float] = _core_wait) -> None:
@@ -61,7 +62,7 @@ class SwitchInterval:
         if self._short_until is not None and now < self._short_until:
             return
         self._restore()
-        if threading.current_thread() is not threading.main_thread() or not _has_switch_interval(_DEFAULT):
+        if not _has_switch_interval(_DEFAULT):
             return
         if self._is_thread_computing():
             _log.debug("a thread is computing: the switch interval is %g s for the next %g s", _SHORT, _HOLD)
@@ -81,6 +82,26 @@ class SwitchInterval:
         if self._short_until is not None and _has_switch_interval(_SHORT):
             sys.setswitchinterval(_DEFAULT)
         self._short_until = None
+
+
+@contextmanager
+def adjusting_switch_interval() -> Iterator[None]:
+    """Adjust the interval on a background thread during the block, and restore the default afterwards."""
+    stop = threading.Event()
+
+    def adjust_until_stopped() -> None:
+        with SwitchInterval() as interval:
+            stop.wait(_FIRST_PROBE)
+            while not stop.wait(_BETWEEN_PROBES):
+                interval.adjust(time.monotonic())
+
+    thread = threading.Thread(target=adjust_until_stopped, name="switch-interval", daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        stop.set()
+        thread.join()
 
 
 def _has_switch_interval(seconds: float) -> bool:

@@ -1,23 +1,23 @@
-"""A manager in the main thread shortens the switch interval while another thread computes."""
+"""`pysedna run` shortens the switch interval while another thread computes."""
 
 import subprocess
 import sys
 import sysconfig
-import threading
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
 
-from pysedna.controller.manager.switch_interval import SwitchInterval
+from pysedna.cli.switch_interval import SwitchInterval
+from pysedna.testing import LocalCluster
+from tests.support.waiting import TIMEOUT
 
 DEFAULT, SHORT = 0.005, pytest.approx(0.00005)
 
 
 @pytest.fixture(autouse=True)
-def default_interval(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    monkeypatch.setattr("threading.main_thread", Mock(return_value=threading.current_thread()))
+def default_interval() -> Iterator[None]:
     before = sys.getswitchinterval()
     sys.setswitchinterval(DEFAULT)
     yield
@@ -60,30 +60,27 @@ def test_an_interval_that_the_program_has_chosen_stays(already_short: bool) -> N
     assert sys.getswitchinterval() == pytest.approx(0.004)
 
 
-def test_nothing_changes_outside_the_main_thread() -> None:
-    with ThreadPoolExecutor(1) as pool:
-        pool.submit(SwitchInterval(lambda: 1.0).adjust, 0.0).result()
-    assert sys.getswitchinterval() == DEFAULT
-
-
-PROGRAM = """
-import sys, threading
-from pysedna.controller import Manager
-from pysedna.testing import FakeClient
+OPERATOR = """
+import os, signal, sys
 
 def compute_until_the_interval_is_short(key, context):
     while sys.getswitchinterval() >= 0.005:
         pass
-    stop.set()
+    print("the interval is short", flush=True)
+    os.kill(os.getpid(), signal.SIGTERM)
 
-secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a", "namespace": "default"}}
-manager, stop = Manager(FakeClient(secret), name="test", http=None), threading.Event()
-manager.controller("secrets", ("v1", "Secret"), compute_until_the_interval_is_short)
-manager.run(stop)
-print(sys.getswitchinterval())
+def setup(manager):
+    manager.controller("first", ("v1", "Namespace"), compute_until_the_interval_is_short, predicates=[is_default])
+
+def is_default(event):
+    return event.object.name == "default"
 """
 
 
 @pytest.mark.skipif(bool(sysconfig.get_config_var("Py_GIL_DISABLED")), reason="there is no GIL to wait for")
-def test_a_manager_notices_a_reconcile_that_computes_and_restores_the_interval() -> None:
-    assert subprocess.check_output([sys.executable, "-c", PROGRAM], text=True, timeout=50) == "0.005\n"
+def test_pysedna_run_notices_a_reconcile_that_computes(tmp_path: Path) -> None:
+    (operator := tmp_path / "computing.py").write_text(OPERATOR)
+    with LocalCluster() as cluster:
+        options = ["--kubeconfig", str(cluster.kubeconfig), "--no-leader-elect", "--http", ""]
+        command = [sys.executable, "-m", "pysedna", "run", *options, str(operator)]
+        assert "the interval is short" in subprocess.check_output(command, text=True, timeout=TIMEOUT)
