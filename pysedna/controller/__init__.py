@@ -37,7 +37,7 @@ from pysedna.controller.helpers.ownership import (
     set_controller_reference,
 )
 from pysedna.controller.loop.async_client import AsyncClient, AsyncResource
-from pysedna.controller.loop.controller import Controller, ControllerStatus
+from pysedna.controller.loop.controller import Controller
 from pysedna.controller.loop.predicates import (
     Predicate,
     all_of,
@@ -49,6 +49,7 @@ from pysedna.controller.loop.predicates import (
     owned_by,
     owners,
 )
+from pysedna.controller.loop.processor import ControllerStatus
 from pysedna.controller.loop.references import named_by
 from pysedna.controller.loop.result import Result
 from pysedna.controller.loop.watches import ALL_NAMESPACES, LOW_PRIORITY, CacheOptions, Owns, Watch, every_object

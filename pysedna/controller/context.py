@@ -323,11 +323,11 @@ class Context:
         return coroutine
 
 
-def context_of(attempt: Attempt, reconciling: Reconciling | None = None) -> Context:
-    """Return the context for a reconcile of a controller."""
-    context = Context.__new__(Context)
-    context._bind(attempt, reconciling)
-    return context
+class ReconcileContext(Context):
+    """The context that a controller creates. Its attempt exists already, so there are no arguments to check."""
+
+    def __init__(self, attempt: Attempt, reconciling: Reconciling | None = None) -> None:
+        self._bind(attempt, reconciling)
 
 
 def _decode(obj: Object | None, kind: Kind) -> Any:

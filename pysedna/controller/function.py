@@ -8,7 +8,7 @@ from typing import Protocol, cast
 
 from informers import ObjectKey
 from informers.support import expect
-from pysedna.controller.context import Context, context_of
+from pysedna.controller.context import Context, ReconcileContext
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.result import Result
 
@@ -55,4 +55,4 @@ class KeyReconciler:
         self._reconcile = reconcile
 
     def __call__(self, key: ObjectKey, attempt: Attempt) -> ReconcileResult:
-        return self._reconcile(key, context_of(attempt))
+        return self._reconcile(key, ReconcileContext(attempt))

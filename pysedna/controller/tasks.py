@@ -53,6 +53,14 @@ class TaskContext(Context):
         self._enqueue()
 
 
+class _RunningTaskContext(TaskContext):
+    """The context that `ObjectTasks` creates. Its attempt exists already, so there are no arguments to check."""
+
+    def __init__(self, attempt: Attempt, enqueue: Callable[[], None]) -> None:
+        self._bind(attempt)
+        self._enqueue = enqueue
+
+
 @dataclass
 class _Task:
     """One start of the function, for one spec of an object."""
@@ -194,9 +202,7 @@ class ObjectTasks:
         model = from_object(obj, kind) if isinstance(kind, type) else obj.to_dict()
         task = _Task(cached, replace(attempt, stop=threading.Event(), on_write=None), attempt.clock.now(), failures)
         task.attempt.seen_secrets.add(self._cache.kind, obj)
-        context = TaskContext.__new__(TaskContext)
-        context._bind(task.attempt)
-        context._enqueue = partial(self._reconcile, obj.key)
+        context = _RunningTaskContext(task.attempt, partial(self._reconcile, obj.key))
         call: Callable[[], Any] = partial(self._function, model, context)
         if inspect.iscoroutinefunction(self._function):
             task.cancel = self._runtime.loop().start(call, task.ended.set_result)

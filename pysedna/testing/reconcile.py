@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from informers import Client, InformersError, KeyLike
+from informers import Client, KeyLike
 from informers.objects import as_key
 from informers.support import checked
 from pysedna.controller import Manager, Result
-from pysedna.controller.loop.controller import run_once
+from pysedna.controller.driver import Driver
 from pysedna.controller.loop.runtime import Values
 from pysedna.controller.tasks import ObjectTasks
 from pysedna.testing.permissions import AccessLog
@@ -51,15 +51,10 @@ def reconcile_once(
         raise ValueError(f"name must be one of {sorted(controllers)}, not {name!r}")
     with manager.informers:
         manager.informers.start()
-        for cache in found[0].caches:
-            try:
-                cache.informer.wait_for_sync(_SYNC_SECONDS, fail_fast=True)
-            except InformersError:
-                if not cache.is_absent():
-                    raise
+        (driver := Driver(found[0])).wait_for_caches(_SYNC_SECONDS)
         found[0].cache.informer.lister.get(key)  # raises ScopeError, because such a key would pass for a deleted object
         try:
-            return run_once(found[0], as_key(key))
+            return driver.run_once(as_key(key))
         finally:
             if rbac:
                 log.assert_permitted(manager)

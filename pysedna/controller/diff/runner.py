@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, NoReturn
 
-from informers import ApiError, InformersError, Object, ResourceInfo
+from informers import ApiError, Object, ResourceInfo
 from informers.support import describe_exception
 from pysedna.controller.children import marks
 from pysedna.controller.children.child_set import ChildSet
@@ -23,6 +23,7 @@ from pysedna.controller.diff.dry_run import DryRun
 from pysedna.controller.diff.guard import WITHOUT_FLAG
 from pysedna.controller.diff.recording import NEW_VERSION, RecordedObject, Recording
 from pysedna.controller.diff.report import Preview
+from pysedna.controller.driver import Driver
 from pysedna.controller.errors import ControllerError
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.controller import Controller
@@ -80,12 +81,7 @@ class Runner:
             self._manager.informers.start()
             found: dict[str, Target] = {}
             for controller in self._controllers:
-                for cache in controller.caches:
-                    try:
-                        cache.informer.wait_for_sync(_SYNC_SECONDS, fail_fast=True)
-                    except InformersError:
-                        if not cache.is_absent():
-                            raise
+                Driver(controller).wait_for_caches(_SYNC_SECONDS)
                 for obj in [] if controller.cache.is_absent() else controller.cache.informer.lister.list():
                     info = self._manager.client.resource(controller.kind).info()
                     found.setdefault(obj.uid, Target(obj, info, [])).controllers.append(controller)

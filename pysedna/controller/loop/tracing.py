@@ -6,7 +6,9 @@ children.
 """
 
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial
 
 from opentelemetry.context import Context as TraceContext
 from opentelemetry.trace import Span, StatusCode, Tracer
@@ -17,16 +19,16 @@ from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.result import Ending, Result, decide
 
 
+@contextmanager
 def traced(
     tracer: Tracer,
-    reconcile: Callable[[ObjectKey, Attempt], Result | Exception | None],
     key: ObjectKey,
     attempt: Attempt,
     *,
     controller: str,
     kind: str,
-) -> Result | Exception | None:
-    """Call `reconcile` in a new trace, and record its outcome."""
+) -> Iterator[Callable[[Result | Exception | None], None]]:
+    """Run the block in a new trace. Yields a function that records the outcome of the reconcile."""
     attributes = {
         "pysedna.controller": controller,
         "pysedna.reconcile.id": attempt.reconcile_id,
@@ -41,15 +43,17 @@ def traced(
         record_exception=False,  # OpenTelemetry would not redact it
         set_status_on_exception=False,
     ) as span:
-        outcome = reconcile(key, attempt)
-        ending = decide(outcome).ending
-        span.set_attribute("pysedna.reconcile.result", ending.value)
-        if isinstance(outcome, Exception) and ending is Ending.ERROR and span.is_recording():
-            _record(span, outcome, attempt)
-    return outcome
+        yield partial(_record_outcome, span, attempt)
 
 
-def _record(span: Span, error: Exception, attempt: Attempt) -> None:
+def _record_outcome(span: Span, attempt: Attempt, outcome: Result | Exception | None) -> None:
+    ending = decide(outcome).ending
+    span.set_attribute("pysedna.reconcile.result", ending.value)
+    if isinstance(outcome, Exception) and ending is Ending.ERROR and span.is_recording():
+        _record_error(span, outcome, attempt)
+
+
+def _record_error(span: Span, error: Exception, attempt: Attempt) -> None:
     safe = attempt.seen_secrets.redact
     name, message = type(error).__name__, safe(describe_exception(error))
     stack = safe("".join(traceback.format_exception(error)))

@@ -36,9 +36,10 @@ from pysedna.controller.errors import (
     ManagerStopped,
 )
 from pysedna.controller.function import KeyReconciler, Reconcile, ReconcileResult, reconcile_function
-from pysedna.controller.loop.controller import Controller, Handler
+from pysedna.controller.loop.controller import Controller
 from pysedna.controller.loop.metrics import CollectorRegistry, ControllerMetrics
 from pysedna.controller.loop.predicates import Predicate
+from pysedna.controller.loop.processor import Handler
 from pysedna.controller.loop.runtime import Lifespan, value_of
 from pysedna.controller.loop.watches import CacheOptions, Owns, Watch, own_key
 from pysedna.controller.manager.catch_up import WhenCurrent

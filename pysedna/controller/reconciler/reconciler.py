@@ -75,7 +75,7 @@ class ObjectReconciler:
         engine = Engine(spec.name, spec.adopt, kinds)
         statuses = StatusWriter(spec.name, fields, engine.own_versions, custom=is_custom(spec.kind))
         verdicts.selects[spec.name] = self._cache.selects
-        self._shared = Shared(spec, engine, statuses, verdicts)
+        self.shared = Shared(spec, engine, statuses, verdicts)
         self._records: dict[ObjectKey, Record] = {}
         events = self._events = ObjectEvents(spec, engine.own_versions, own.predicates, self._records, clock)
         self.watches = [replace(own, predicates=[events.should_reconcile], observers=[events.observe]), *kinds.watches]
@@ -87,12 +87,8 @@ class ObjectReconciler:
 
     def attach(self, controller: Controller) -> None:
         """Give it the controller that runs it, so that it can queue the keys of events that it has held back."""
-        self._shared.engine.own_versions.enqueue = controller.enqueue
+        self.shared.engine.own_versions.enqueue = controller.enqueue
         self._events.enqueue_after = lambda key, seconds: controller.enqueue(key, after=seconds)
-
-    def omit_causes(self) -> None:
-        """Do not explain unready workloads by their pods. For simulations."""
-        self._shared = replace(self._shared, finds_causes=False)
 
     def count_paused(self, is_ours: KeyFilter) -> int:
         """Return how many of this replica's objects are paused. Thread-safe."""
@@ -122,7 +118,7 @@ class ObjectReconciler:
             return None
         record = self._records.get(key) or self._records.setdefault(key, Record(obj, self._clock))
         is_finalizing = self.spec.is_finalizing(obj)
-        if is_finalizing and self._shared.engine.kinds.is_loading():
+        if is_finalizing and self.shared.engine.kinds.is_loading():
             return _LOADING  # we could miss some children
         if obj.deletion_timestamp is not None:
             if not is_finalizing:
@@ -132,15 +128,15 @@ class ObjectReconciler:
             if obj.uid not in self._events.deletions:
                 return _LOADING
         if is_paused(obj):
-            return Run(self._shared, obj, record, attempt).pause(self._events.deletions.get(obj.uid))
+            return Run(self.shared, obj, record, attempt).pause(self._events.deletions.get(obj.uid))
         if not is_finalizing:
-            return Run(self._shared, obj, record, attempt).reconcile()
+            return Run(self.shared, obj, record, attempt).reconcile()
         return self._finalize(obj, record, attempt)
 
     def new_run(self, key: ObjectKey, attempt: Attempt) -> Run | None:
         """Return a run that knows nothing of earlier ones, for `Run.preview`; None if the object is gone."""
         obj = self._read(key, attempt)
-        return None if obj is None else Run(self._shared, obj, Record(obj, self._clock), attempt)
+        return None if obj is None else Run(self.shared, obj, Record(obj, self._clock), attempt)
 
     def _read(self, key: ObjectKey, attempt: Attempt) -> Object | None:
         """Return the object. One that is not managed counts as gone, unless we still have to clean up after it."""
@@ -163,11 +159,11 @@ class ObjectReconciler:
         """Drop all that is remembered for `key`, unless it is about `current`."""
         if (record := self._records.get(key)) is not None and (current is None or current.uid != record.uid):
             del self._records[key]
-            self._shared.verdicts.forget(record.uid, self.spec.name)
-            self._shared.engine.own_versions.forget(key)
+            self.shared.verdicts.forget(record.uid, self.spec.name)
+            self.shared.engine.own_versions.forget(key)
 
     def _finalize(self, obj: Object, record: Record, attempt: Attempt) -> Result | None:
-        run = Run(self._shared, obj, record, attempt)
+        run = Run(self.shared, obj, record, attempt)
         try:
             return run.finalize(self._events.deletions.get(obj.uid))
         # Do this after an error too: the request that removes the finalizer may have timed out but succeeded.
@@ -188,4 +184,4 @@ class ObjectReconciler:
             if owner is not None and current is not None and owner.deletion_timestamp is None:
                 del self._awaiting[key]  # it has opted in again, or its cleanup is about to be repeated
         if owner is not None and (current is None or current.uid != owner.uid):
-            ChildSet(self._shared.engine, owner, Record(owner, self._clock), attempt).pruner.delete_late_children()
+            ChildSet(self.shared.engine, owner, Record(owner, self._clock), attempt).pruner.delete_late_children()

@@ -27,7 +27,7 @@ from pysedna.controller.children.propagation import Policy
 from pysedna.controller.children.readiness import Readiness
 from pysedna.controller.children.result import first_unready
 from pysedna.controller.children.writer import Engine
-from pysedna.controller.context import Reconciling, context_of
+from pysedna.controller.context import ReconcileContext, Reconciling
 from pysedna.controller.errors import Cancelled, ControllerError, TemporaryError, TerminalError
 from pysedna.controller.helpers.ownership import write_finalizers
 from pysedna.controller.loop import result as results
@@ -44,7 +44,7 @@ from pysedna.controller.reconciler.verdicts import Verdicts
 _STATUS_SECONDS = 5.0  # to write the status of a reconcile that has used up its time
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Shared:
     """What the runs of one reconciler have in common.
 
@@ -198,7 +198,7 @@ class Run:
         stored = self._draft.base if obj is self._draft.obj else status_of(obj)
         self._draft = Draft(obj, obj, stored, subject.original_status)
         reconciling = Reconciling(self._children, self._save_status, self._update_status)
-        result: object = function(subject.model, context_of(self._attempt, reconciling))
+        result: object = function(subject.model, ReconcileContext(self._attempt, reconciling))
         if inspect.isawaitable(result):
             result = self._attempt.run_coroutine(result, self._attempt)
         reconciling.check_awaited()

@@ -18,8 +18,8 @@ from typing import Any, cast
 from informers import Client, ExpiredError, ObjectKey, WatchEvent, WatchStream
 from informers.rest import Backend, ObjectDecoder, Request
 from pysedna.controller import Controller, Manager
+from pysedna.controller.driver import Driver
 from pysedna.controller.loop.async_client import awaiting_stack
-from pysedna.controller.loop.controller import stepping, tick
 from pysedna.controller.loop.request_pool import RunAll
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
 from pysedna.controller.tasks import ObjectTasks
@@ -104,14 +104,12 @@ class Process:
         self._manager.runtime.use_stand_ins(scenario.lifespans)
         controllers = self._manager.controllers()
         self.controllers = [each for each in controllers if not isinstance(each.reconciler, ObjectTasks)]
-        for controller in controllers:
-            # The search for a cause is repeated like a resync, and its result depends on the timing of a run.
-            if isinstance(controller.reconciler, ObjectReconciler):
-                controller.reconciler.omit_causes()
         self._deliver()
         self._stack = ExitStack()
+        # The search for a cause is repeated like a resync, and its result depends on the timing of a run.
         self._workers = {
-            controller: self._stack.enter_context(stepping(controller, run_all)) for controller in self.controllers
+            controller: self._stack.enter_context(Driver(controller).stepping(run_all, finds_causes=False))
+            for controller in self.controllers
         }
         self._deliver()
 
@@ -125,7 +123,7 @@ class Process:
             self._delivered = available
             self._deliver()
         for controller in self.controllers:
-            tick(controller)
+            controller.tick()
             if len(controller.queue):
                 self.controllers.remove(controller)
                 self.controllers.append(controller)

@@ -7,7 +7,7 @@ from typing import Any, cast
 from informers import Client
 from informers.rest.request import Backend, Request
 from pysedna.controller import Controller, Manager
-from pysedna.controller.loop.controller import stepping, tick
+from pysedna.controller.driver import Driver
 from pysedna.testing import FakeClient, FakeRecorder
 from pysedna.testing.convergence.process import Connection
 from pysedna.testing.fake.client import backend_of
@@ -44,7 +44,7 @@ class Programs(ExitStack):
         manager.recorder = lambda _: self.recorder  # type: ignore[method-assign,assignment]
         controller = manager.reconciler(kind, reconcile, **options)
         _deliver_events(manager)
-        self._running.append((manager, controller, self.enter_context(stepping(controller))))
+        self._running.append((manager, controller, self.enter_context(Driver(controller).stepping())))
 
     def settle(self, seconds: float = 0.0) -> int:
         """Let `seconds` pass, reconcile until nothing is due, and return the number of reconciles."""
@@ -57,7 +57,7 @@ class Programs(ExitStack):
 
     def _step(self, manager: Manager, controller: Controller, process: Callable[..., object]) -> bool:
         _deliver_events(manager)
-        tick(controller)
+        controller.tick()
         if not len(controller.queue):
             return False
         process(key := controller.queue.get(0))

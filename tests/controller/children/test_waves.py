@@ -108,7 +108,7 @@ def test_each_write_of_a_wave_checks_the_lease(app: App) -> None:
     sent: list[None] = []
     refused, manager = threading.Event(), manager_of(app, lambda: sent.append(None))
     many = [child(MAP, f"map-{number}") for number in range(THREADS * 2)]
-    manager.reconciler(APP, naming([*many, workload()]), owns=[MAP, DEPLOYMENT])._gate = gate
+    manager.reconciler(APP, naming([*many, workload()]), owns=[MAP, DEPLOYMENT]).processor._gate = gate
     with RunningManager(manager):
         assert refused.wait(TIMEOUT)
     assert len(sent) <= THREADS + 1  # those that had passed the check already

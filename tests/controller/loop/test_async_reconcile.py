@@ -12,7 +12,7 @@ import pytest
 
 from informers import ObjectKey
 from pysedna.controller import Context, Controller, Manager, NotLeading, Result, RunnableFailed, ShutdownTimeout
-from pysedna.controller.context import context_of
+from pysedna.controller.context import ReconcileContext
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.event_loop import EventLoop
 from pysedna.testing import FakeClient
@@ -184,7 +184,7 @@ def test_a_run_is_cancelled_when_the_lease_is_lost() -> None:
     threading.Thread(target=lambda: waiting.begun.wait(TIMEOUT) and lost.set()).start()
     loop = EventLoop("test", threads=1)
     with pytest.raises(NotLeading):
-        loop.run(waiting.reconcile(ObjectKey("", "one"), context_of(attempt)), attempt)
+        loop.run(waiting.reconcile(ObjectKey("", "one"), ReconcileContext(attempt)), attempt)
     assert waiting.cleaned_up.is_set()
     loop.close()
 

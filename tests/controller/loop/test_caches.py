@@ -13,7 +13,6 @@ import pytest
 from informers import ForbiddenError, Object, ObjectKey, ReflectorConfig
 from informers.kinds import CRD, NODE, SECRET, SERVICE
 from pysedna.controller import ALL_NAMESPACES, CacheOptions, Context, Manager, Owns, Watch, create_or_update, named_by
-from pysedna.controller.loop.controller import tick
 from pysedna.testing import FakeClient
 from tests.support.http import http_get
 from tests.support.managers import RunningManager
@@ -241,7 +240,7 @@ def test_a_kind_that_came_and_went_between_two_ticks_causes_a_reconcile(fake, mo
     for snapshots in (0, 0, 1, 1):
         sources = [replace(source, failure="not found", snapshots=snapshots) for source in status.sources]
         monkeypatch.setattr(informer, "status", partial(replace, status, sources=sources))
-        tick(controller)
+        controller.tick()
     assert requeues == [0, 1]
 
 

@@ -16,7 +16,7 @@ from informers import InformerStopped, ObjectKey, SharedInformer, Timeout
 from informers.testing import FakeListWatch
 from leaderelection import NotLeading
 from pysedna.controller import Cancelled, Context, Controller, Watch
-from pysedna.controller.context import context_of
+from pysedna.controller.context import ReconcileContext
 from pysedna.controller.loop.metrics import ControllerMetrics
 from pysedna.controller.loop.runtime import Runtime
 from pysedna.controller.loop.watches import own_key
@@ -38,7 +38,7 @@ class Harness:
         self.calls: SimpleQueue[tuple[ObjectKey, Context]] = SimpleQueue()
         self.controller = Controller(
             "pods",
-            lambda key, attempt: self.calls.put((key, context_of(attempt))),
+            lambda key, attempt: self.calls.put((key, ReconcileContext(attempt))),
             [(Watch(("v1", "Pod"), own_key), self.informer)],
             client=FakeClient(),
             queue=WorkQueue(clock=self.clock),
@@ -88,7 +88,7 @@ def test_a_key_is_postponed_while_the_cache_lacks_its_last_writes(
     error: Exception, harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     wait = Mock(side_effect=[error, None])
-    monkeypatch.setattr(harness.controller._own_writes, "wait", wait)
+    monkeypatch.setattr(harness.controller.processor.own_writes, "wait", wait)
     harness.informer.start()
     harness.assert_postponed()
     wait.assert_called_with(KEY, 1.0)

@@ -21,7 +21,7 @@ from pysedna.controller import (
     Watch,
     every_object,
 )
-from pysedna.controller.loop.controller import stepping, tick
+from pysedna.controller.driver import Driver
 from pysedna.controller.loop.resync import Resync
 from pysedna.testing import FakeClient
 from pysedna.testing.convergence.process import Connection
@@ -60,7 +60,7 @@ class Scene(ExitStack):
             self.manager.controller("maps", MAP, self.reconcile, **options)
         [self.controller] = self.manager.controllers()
         self.deliver()
-        self.process = self.enter_context(stepping(self.controller))
+        self.process = self.enter_context(Driver(self.controller).stepping())
         return self.settle()
 
     def deliver(self) -> None:
@@ -71,7 +71,7 @@ class Scene(ExitStack):
         """Let `seconds` pass, and return the keys that are reconciled then."""
         self.clock.advance(seconds)
         self.deliver()
-        tick(self.controller)
+        self.controller.tick()
         keys = []
         while len(self.controller.queue):
             keys.append(key := self.controller.queue.get(0))
@@ -205,7 +205,7 @@ def test_a_task_can_enqueue_while_the_cache_of_a_controller_is_catching_up(scene
     scene.deliver()
     controller.cache.informer.catch_up()
     scene.controller = scene.manager.controllers()[1]
-    scene.process = scene.enter_context(stepping(scene.controller))
+    scene.process = scene.enter_context(Driver(scene.controller).stepping())
     scene.settle()
     assert has_asked.wait(30)
     assert controller.queue.get(0) == KEY

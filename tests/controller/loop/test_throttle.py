@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from informers import Event, ObjectKey
 from pysedna.controller import Context, Manager
-from pysedna.controller.loop.controller import Throttle
+from pysedna.controller.loop.processor import Throttle
 from pysedna.testing import FakeClient
 from tests.support.managers import RunManager
 from tests.support.waiting import eventually

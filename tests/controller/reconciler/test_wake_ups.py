@@ -9,7 +9,7 @@ import pytest
 from informers import Client, RequestTimeout, SharedInformer
 from pysedna.controller import CacheOptions, Context, Controller, Manager, Result, TemporaryError, generation_changed
 from pysedna.controller.children.marks import CONTROLLER
-from pysedna.controller.loop.controller import stepping
+from pysedna.controller.driver import Driver
 from pysedna.testing import FakeClient
 from pysedna.testing.convergence.process import Connection
 from pysedna.testing.fake.client import backend_of
@@ -118,7 +118,7 @@ def test_the_verdict_of_a_reconciler_that_no_longer_selects_the_object_does_not_
     manager = Manager(Client(connection, compress=False), name="test", http=None)
     first = manager.reconciler(APP, naming([]), name="first")
     second = manager.reconciler(APP, fail, name="second", cache=CacheOptions(labels="!done"))
-    with stepping(first) as step_first, stepping(second) as step_second:
+    with Driver(first).stepping() as step_first, Driver(second).stepping() as step_second:
         workers = {first: step_first, second: step_second}
         reconcile(second)
         reconcile(first)

@@ -22,7 +22,7 @@ from informers.cache.failure import FailureKind
 from informers.errors import ExpiredError, InformersError
 from informers.rest.request import Request
 from pysedna.controller import Cancelled, Manager
-from pysedna.controller.loop.controller import stepping
+from pysedna.controller.driver import Driver
 from pysedna.sedna.api import KINDS, crds
 from pysedna.sedna.jobs import JobOptions
 from pysedna.testing import FakeClient
@@ -353,7 +353,7 @@ class HandManager:
         self._workers = ExitStack()
         for controller in manager.controllers():
             controller.queue = self._queue_of(controller.name)
-            self._reconcilers[controller.name] = self._workers.enter_context(stepping(controller))
+            self._reconcilers[controller.name] = self._workers.enter_context(Driver(controller).stepping())
 
     def _queue_of(self, name: str) -> Any:
         """Fits what a controller asks of its queue. A key that has failed is due at once."""

@@ -1,0 +1,88 @@
+"""`Driver`: runs a controller without its threads, for the test tools and for `pysedna diff`.
+
+A manager that runs has workers, which take keys from the queue whenever they like. A test has to decide when each
+reconcile happens. So it declares its controllers on a manager as usual, does not call `Manager.run`, and drives each
+controller in one of two ways:
+
+- Start the manager's informers, call `wait_for_caches`, and then `run_once`.
+- Enter `stepping`. Deliver events with `SharedInformer.step`, call `Controller.tick`, and pass keys to the function
+  that `stepping` yields.
+
+To replace lifespans with stand-ins, call `Runtime.use_stand_ins` first.
+"""
+
+from __future__ import annotations
+
+import itertools
+import threading
+import uuid
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from functools import partial
+
+from informers import Event, EventType, InformersError, ObjectKey, Reason
+from pysedna.controller.loop.controller import Controller
+from pysedna.controller.loop.request_pool import RunAll, one_by_one
+from pysedna.controller.loop.result import Result
+from pysedna.controller.reconciler.reconciler import ObjectReconciler
+
+
+class Driver:
+    """Takes the place of `Controller.run`. A controller that has been driven must not be run afterwards."""
+
+    def __init__(self, controller: Controller) -> None:
+        self._controller, self._processor = controller, controller.processor
+
+    def wait_for_caches(self, timeout: float) -> None:
+        """Wait up to `timeout` seconds for each cache of the controller, except for optional kinds that are not served.
+
+        :raises InformersError: a cache cannot be filled
+        """
+        for cache in self._controller.caches:
+            try:
+                cache.informer.wait_for_sync(timeout, fail_fast=True)
+            except InformersError:
+                if not cache.is_absent():
+                    raise
+
+    def run_once(self, key: ObjectKey) -> Result | None:
+        """Reconcile one key on this thread, as a new process would. Return or raise what the reconcile does."""
+        controller, processor = self._controller, self._processor
+        processor.run_all = one_by_one
+        for watch, informer in controller.sources:
+            cached = informer.lister.list() if informer.has_synced() else ()
+            for observe, obj in itertools.product(watch.observers, cached):
+                observe(Event(EventType.ADD, None, obj, Reason.INITIAL))
+        controller.queue.add(key)  # the attempt asks the queue for the priority
+        attempt = processor.new_attempt(key, threading.Event(), str(uuid.uuid4()))
+        with processor.runtime.opened():
+            try:
+                outcome = processor.call(key, attempt)
+            finally:
+                attempt.close()
+                controller.queue.shut_down()
+        if isinstance(outcome, Exception):
+            raise outcome
+        return outcome
+
+    @contextmanager
+    def stepping(
+        self, run_all: RunAll = one_by_one, *, finds_causes: bool = True
+    ) -> Iterator[Callable[[ObjectKey], Result | Exception | None]]:
+        """Let the controller queue keys for events, and yield a function that processes one key as a worker does.
+
+        That function returns what the reconcile has returned or raised. It does not wait for caches, and the requests
+        of a coroutine are sent one at a time.
+
+        :param run_all: decides the order of a reconcile's independent requests
+        :param finds_causes: with False, the condition Ready does not explain an unready workload by its pods
+        """
+        controller, processor = self._controller, self._processor
+        processor.cache_timeout, processor.runtime.threads, processor.run_all = 0.0, 1, run_all
+        if isinstance(controller.reconciler, ObjectReconciler):
+            controller.reconciler.shared.finds_causes = finds_causes
+        with ExitStack() as stack:
+            stack.enter_context(processor.runtime.opened())
+            for watch, informer in controller.sources:
+                stack.callback(controller.register(watch, informer).remove)
+            yield partial(processor.process, stop=threading.Event())

@@ -1,0 +1,100 @@
+"""`FailureLog`: logs the failed reconciles of a controller without repeating itself, and without secrets."""
+
+from __future__ import annotations
+
+import re
+import threading
+import traceback
+
+from cachetools import FIFOCache, TTLCache
+
+from informers import (
+    InformersError,
+    ObjectKey,
+)
+from informers.redaction import redact
+from informers.support import describe_exception
+from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
+from pysedna.controller.loop.attempt import Attempt
+from pysedna.controller.loop.result import Decision, Ending
+from workqueue import Clock
+
+_TRACEBACKS = 1000  # how many logged tracebacks a controller remembers
+_FAILURES = 10_000  # how many keys it remembers the last failure of
+_REMINDER_SECONDS = 600.0  # until the same failure is logged again
+
+
+class FailureLog:
+    """Logs the same failure of a key only every ten minutes, and each traceback only once. Thread-safe."""
+
+    def __init__(self, clock: Clock) -> None:
+        self.count = 0
+        """How many reconciles have failed."""
+        self.last_error = ""
+        self._lock = threading.Lock()
+        self._tracebacks = TracebackLog()
+        self._logged: TTLCache[ObjectKey, str] = TTLCache(_FAILURES, _REMINDER_SECONDS, clock.now)
+
+    def report(self, key: ObjectKey, attempt: Attempt, error: Exception, decision: Decision) -> None:
+        """Log what a reconcile has raised."""
+        if decision.ending is Ending.ABANDONED:
+            attempt.log.info("reconcile interrupted: %s", error)
+            return
+        secrets = attempt.seen_secrets.values()
+        message = attempt.seen_secrets.redact(describe_exception(error))
+        with self._lock:
+            self.count += 1
+            self.last_error = message
+            fingerprint = re.sub(r"\d+", "", message)  # without times, versions and counts
+            if not (repeated := self._logged.get(key) == fingerprint):
+                self._logged[key] = fingerprint
+        if repeated:
+            attempt.log.debug("reconcile failed again: %s", message)
+            return
+        expected = isinstance(error, InformersError | TemporaryError | TerminalError | Cancelled)
+        reference = "" if expected else self._tracebacks.reference(error)
+        what = "failed and will not be retried" if decision.terminal else "failed and will be retried"
+        if reference is None and secrets:
+            text = "".join(traceback.format_exception(error)).rstrip()
+            if (safe := redact(text, secrets)) != text:
+                reference = f"\n{safe}"  # handlers must not get the exception
+        exc_info = error if reference is None else None
+        attempt.log.error("reconcile %s: %s%s", what, message, reference or "", exc_info=exc_info)
+
+    def forget(self, key: ObjectKey) -> None:
+        """Forget the last failure of a key, so that its next failure is logged at once."""
+        if self.count:
+            with self._lock:
+                self._logged.pop(key, None)
+
+
+class TracebackLog:
+    """Remembers the tracebacks that a controller has logged. Thread-safe.
+
+    Errors have the same traceback if their types and all lines of code are the same. Their messages may differ.
+    """
+
+    def __init__(self) -> None:
+        self._logged: FIFOCache[tuple[str, ...], None] = FIFOCache(_TRACEBACKS)
+        self._lock = threading.Lock()
+
+    def reference(self, error: Exception) -> str | None:
+        """Return None if the traceback of `error` must be logged now, else a reference to the one logged before.
+
+        The reference is "" for an error without a traceback, which was returned instead of raised.
+        """
+        lines = _lines_of_code(error)
+        if not lines:
+            return ""
+        traced = (type(error).__name__, *lines)
+        with self._lock:
+            if traced in self._logged:
+                return f" ({lines[-1]}; traceback logged before)"
+            self._logged[traced] = None
+        return None
+
+
+def _lines_of_code(error: Exception) -> list[str]:
+    """Return each `File "x.py", line 1, in f` of the traceback, including those of causes and grouped exceptions."""
+    parts = [part.lstrip(" |") for part in traceback.format_exception(error)]
+    return [part.partition("\n")[0] for part in parts if part.startswith("File ")]
