@@ -26,6 +26,7 @@ from pysedna.controller.loop.caches import Cache, get_live
 from pysedna.controller.loop.controller import KeyFilter
 from pysedna.controller.loop.result import Ending, Requeue, Result, decide
 from pysedna.controller.loop.runtime import Runtime
+from workqueue import WorkQueue
 from workqueue.rate_limiters import exponential_delay
 
 _FIRST_DELAY, _LONGEST_DELAY = 1.0, 300.0
@@ -85,6 +86,7 @@ class _Task:
 class ObjectTasks:
     """A `Handler`, and a runnable that ends all tasks when it is stopped.
 
+    :param queue: the work queue of its own controller
     :param reconcile: queues a key for the other controllers of the kind
     """
 
@@ -93,12 +95,12 @@ class ObjectTasks:
         name: str,
         function: Callable[[Any, TaskContext], object],
         cache: Cache,
+        queue: WorkQueue[ObjectKey],
         runtime: Runtime,
         reconcile: Callable[[ObjectKey], None],
     ) -> None:
         self.name = name
-        self.enqueue: Callable[[ObjectKey], None] = lambda key: None
-        """Queues a key for this handler."""
+        self._queue = queue
         self._function, self._cache, self._runtime, self._reconcile = function, cache, runtime, reconcile
         self._lock = threading.Lock()
         self._tasks: dict[ObjectKey, _Task] = {}
@@ -208,7 +210,7 @@ class ObjectTasks:
             task.cancel = self._runtime.loop().start(call, task.ended.set_result)
         else:
             threading.Thread(target=_run, args=(call, task), name=f"{self.name}-{obj.key}", daemon=True).start()
-        task.ended.add_done_callback(lambda _: self.enqueue(obj.key))
+        task.ended.add_done_callback(lambda _: self._queue.add(obj.key))
         return task
 
 

@@ -12,18 +12,18 @@ from informers.objects import from_object
 from informers.support import expect
 from pysedna.controller.children import handover, jobs, marks, plan, retention, secrets
 from pysedna.controller.children.desired import Address, Desired, addresses, desired, references
-from pysedna.controller.children.marks import ChildId, Owner, Relation
+from pysedna.controller.children.marks import ChildId, Relation
 from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.order import CRD, Wave, defined_kind, wave_of, waves
+from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.pruner import Pruner
 from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.result import Child, Children, Outcome, first_unready
 from pysedna.controller.children.retries import FailedWrite, Request
-from pysedna.controller.children.writer import ChildWriter, Engine
+from pysedna.controller.children.writer import ChildWriter
 from pysedna.controller.errors import OwnershipConflict, TemporaryError
 from pysedna.controller.helpers.changes import merge_patch, with_changes
-from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.caches import get_live
 from pysedna.controller.loop.request_pool import Task
 
@@ -36,16 +36,17 @@ _DISCOVERY_SECONDS = 0.5  # until a kind whose CRD is established is served
 class ChildSet:
     """See the methods of `Context` of the same purpose. `outcomes` has an entry for each desired child."""
 
-    def __init__(self, engine: Engine, owner: Object, memory: Memory, attempt: Attempt) -> None:
-        self.writer = ChildWriter(engine, owner, memory, attempt)
-        self.pruner = Pruner(engine, self.writer, attempt)
+    def __init__(self, owner: OwnerHandle, memory: Memory) -> None:
+        self.owner = owner
+        self.writer = ChildWriter(owner, memory)
+        self.pruner = Pruner(self.writer)
         self._handover = handover.Handover(self.writer)
         self.outcomes: dict[ChildId, Outcome] = {}
         self.is_complete = False
         """Whether all desired children are known."""
         self.error: Exception | None = None
         """What `apply` has raised for a child that could not be written."""
-        self._engine, self._attempt = engine, attempt
+        self._engine, self._attempt = owner.engine, owner.attempt
         self._read: dict[tuple[str, str], Object] = {}  # what the reconcile may pass back, by uid and version
         self._definitions: dict[tuple[str, str], Desired] = {}  # the CRDs among the children, by what they define
         self._unserved: list[ChildId] = []  # the children whose kind is about to be served
@@ -54,23 +55,20 @@ class ChildSet:
         self._check_deletions = True  # the last call of `apply` decides
         self._has_final_call = self._has_failed = self._has_waiting_stage = False
 
-    @property
-    def owner(self) -> Owner:
-        """The owner, with the changes that were made to it for its children."""
-        return self.writer.owner
-
     def current(self, kind: tuple[str, str]) -> list[Object]:
         """See `Context.children`."""
-        stored = [child for child in self._engine.kinds.stored(self.owner, kind) if not self.pruner.is_orphaned(child)]
-        children = [child.obj for child in stored if marks.relation(child.obj, self.owner) in marks.LISTED]
+        stored = [
+            child for child in self._engine.kinds.stored(self.owner.latest, kind) if not self.pruner.is_orphaned(child)
+        ]
+        children = [child.obj for child in stored if marks.relation(child.obj, self.owner.latest) in marks.LISTED]
         self._hand_out(children)
         self._listed.setdefault((kind[0].rpartition("/")[0], kind[1]), set()).update(child.uid for child in children)
         return sorted(children, key=lambda child: child.key)
 
     def paused(self) -> list[ChildId]:
         """Return the children that are paused, whether they are desired or not."""
-        paused = [child for child in self._engine.kinds.stored(self.owner) if is_paused(child.obj)]
-        return sorted(child.id for child in paused if marks.relation(child.obj, self.owner) in marks.LISTED)
+        paused = [child for child in self._engine.kinds.stored(self.owner.latest) if is_paused(child.obj)]
+        return sorted(child.id for child in paused if marks.relation(child.obj, self.owner.latest) in marks.LISTED)
 
     def apply(self, stages: Sequence[Iterable[Child]], *, prune: bool, check: bool = True) -> Children:
         """See `Context.apply_children`."""
@@ -105,14 +103,16 @@ class ChildSet:
             # Forget the completed Jobs that are no longer desired, so that they run if they are desired again.
             if not self._has_waiting_stage:
                 keys = {str(child.key) for child in self.outcomes if child[:2] == jobs.JOB}
-                self.record_jobs({key: run for key, run in jobs.record(self.owner).items() if key in keys})
+                self.record_jobs({key: run for key, run in jobs.record(self.owner.latest).items() if key in keys})
 
     def _failed_deletions(self) -> list[FailedWrite]:
         """Return the failed deletions of earlier reconciles. This one prunes only after the function has returned."""
-        stored = self._engine.kinds.stored(self.owner)
+        stored = self._engine.kinds.stored(self.owner.latest)
         ids = sorted(each.id for each in stored if each.id not in self.outcomes and not each.obj.deletion_timestamp)
         return [
-            write for each in ids if (write := self.writer.memory.retries.failed_write(self.owner, ("delete", each)))
+            write
+            for each in ids
+            if (write := self.writer.memory.retries.failed_write(self.owner.latest, ("delete", each)))
         ]
 
     def _hand_out(self, children: Sequence[Object]) -> None:
@@ -133,7 +133,7 @@ class ChildSet:
             if data["kind"] == CRD[1] and (kind := defined_kind(data)):
                 self._definitions[kind] = self._desired(child, data)
         stages = [[self._desired(child, data) for child, data in stage] for stage in given]
-        stages = retention.keep_namespaces(stages, partial(self._engine.kinds.stored, self.owner))
+        stages = retention.keep_namespaces(stages, partial(self._engine.kinds.stored, self.owner.latest))
         for each in chain(*stages):
             if each.id in self.outcomes:
                 raise ValueError(f"{each.id} is listed twice: give each child of a kind its own metadata.name")
@@ -150,7 +150,7 @@ class ChildSet:
         kind = data["apiVersion"], data["kind"]
         owned = self._engine.kinds[kind]
         namespaced, scalable = self._traits(kind, data)
-        result = desired(data, self.owner, owned.owns, namespaced=namespaced, scalable=scalable)
+        result = desired(data, self.owner.latest, owned.owns, namespaced=namespaced, scalable=scalable)
         if not owned.cache.covers(result.id.key):
             raise ValueError(f"the namespace of {result.id} is not watched: add it to Owns(..., namespaces=)")
         if (read := self._origin(result, data.get("metadata") or {})) is not None:
@@ -219,12 +219,12 @@ class ChildSet:
                 self._failed_writes.append(failed_write)
         for child in stage:
             outcome = self.outcomes[child.id]
-            if outcome.stored is not None and plan.is_held_back(self.owner, child, outcome.stored):
+            if outcome.stored is not None and plan.is_held_back(self.owner.latest, child, outcome.stored):
                 outcome.waiting = "it is paused, so its manifest has not been applied"
             if outcome.error is not None or outcome.waiting:
                 outcome.stored = self._if_listed(outcome.stored)
             elif outcome.stored is None:
-                run = plan.completed_run(self.owner, child)
+                run = plan.completed_run(self.owner.latest, child)
                 outcome.stored = jobs.stand_in(child.manifest, run) if run else child.read
             elif outcome.stored.deletion_timestamp is not None:
                 self.writer.expect_deletion(outcome.stored)
@@ -234,7 +234,7 @@ class ChildSet:
             self.outcomes[child.id] = Outcome(child.id, child.owns, self._if_listed(self._cached(child)), reason)
 
     def _if_listed(self, stored: Object | None) -> Object | None:
-        return stored if stored is not None and marks.relation(stored, self.owner) in marks.LISTED else None
+        return stored if stored is not None and marks.relation(stored, self.owner.latest) in marks.LISTED else None
 
     def _cached(self, child: Desired) -> Object | None:
         """Return the last known state of a child. If the cache lags and misses it, the creation gets a conflict."""
@@ -247,7 +247,7 @@ class ChildSet:
     def _is_due(self, child: Desired, unwritten: Mapping[Address, ChildId]) -> bool:
         """Whether `child` needs a write and can be written now. If it has to wait, its outcome says why."""
         outcome = self.outcomes[child.id]
-        stored, owner = outcome.stored, self.owner
+        stored, owner = outcome.stored, self.owner.latest
         lacks_finalizer = self._engine.finalizer not in owner.obj.finalizers and plan.needs_finalizer(owner, child)
         try:
             is_current = stored is not None and plan.next_write(owner, child, stored) is None
@@ -273,13 +273,13 @@ class ChildSet:
 
     def _request(self, child: Desired) -> Request:
         stored = self.outcomes[child.id].stored
-        is_new = stored is None or marks.relation(stored, self.owner) is Relation.FOREIGN
+        is_new = stored is None or marks.relation(stored, self.owner.latest) is Relation.FOREIGN
         return "create" if is_new else "update", child.id
 
     def _converge(self, child: Desired, check: bool) -> None:
         outcome = self.outcomes[child.id]
         try:
-            if outcome.stored is not None and marks.relation(outcome.stored, self.owner) is Relation.FOREIGN:
+            if outcome.stored is not None and marks.relation(outcome.stored, self.owner.latest) is Relation.FOREIGN:
                 outcome.stored = get_live(self.writer.resource(child.kind), child.id.key)
             replacer = self._handover if handover.applies_to(child) else None
             self.writer.converge(child, outcome, replacer, check=check)
@@ -289,7 +289,7 @@ class ChildSet:
                     outcome.waiting = waiting
         except (ApiError, TemporaryError) as error:
             if isinstance(error, KindNotFoundError) and child.id[:2] in self._definitions:
-                self.writer.delays.append(_DISCOVERY_SECONDS)
+                self.owner.delays.append(_DISCOVERY_SECONDS)
                 self._unserved.append(child.id)
                 outcome.waiting = "its kind is not served yet"
             elif check:
@@ -299,21 +299,20 @@ class ChildSet:
 
     def _record_completed(self, stage: Sequence[Desired]) -> None:
         stored = [(child, obj) for child in stage if (obj := self.outcomes[child.id].stored) is not None]
-        if runs := {str(obj.key): run for child, obj in stored if (run := plan.new_run(self.owner, child, obj))}:
-            self.record_jobs({**jobs.record(self.owner), **runs})
+        if runs := {str(obj.key): run for child, obj in stored if (run := plan.new_run(self.owner.latest, child, obj))}:
+            self.record_jobs({**jobs.record(self.owner.latest), **runs})
 
     def _record_secrets(self) -> None:
         outcomes = [*self.outcomes.values()]
         # Warn first. If we are killed before the record is written, the warning is repeated instead of lost.
-        for child in secrets.recreated(self.owner, outcomes):
-            self.writer.warn("SecretRecreated", secrets.describe(child))
-        value = secrets.record(self.owner, outcomes, is_complete=self.is_complete)
-        self.writer.annotate_owner(secrets.annotation(self.owner), value)
+        for child in secrets.recreated(self.owner.latest, outcomes):
+            self.owner.warn("SecretRecreated", secrets.describe(child))
+        value = secrets.record(self.owner.latest, outcomes, is_complete=self.is_complete)
+        self.owner.annotate(secrets.annotation(self.owner.latest), value)
 
     def record_jobs(self, runs: dict[str, jobs.CompletedJob]) -> None:
-        if runs != jobs.record(self.owner):
-            metadata = {"uid": self.owner.obj.uid, "annotations": {jobs.annotation(self.owner): jobs.encode(runs)}}
-            self.writer.change_owner(lambda resource, owner: resource.patch(owner.key, {"metadata": metadata}))
+        if runs != jobs.record(self.owner.latest):
+            self.owner.annotate(jobs.annotation(self.owner.latest), jobs.encode(runs))
 
 
 def _edit(read: Object, child: Child, data: Json) -> Json:

@@ -48,9 +48,9 @@ class Handover:
                 raise TemporaryError(f"{child.id} is not replaced, because {obstacle}: undo the change")
         self._grow_claims(stored.key, new)
         if "replicas" not in child.manifest["spec"]:
-            self._writer.annotate_owner(_annotation(stored.key), str(old["replicas"]))
+            self._writer.owner.annotate(_annotation(stored.key), str(old["replicas"]))
         for pod in self._pods(stored.key, LabelSelector.from_dict(old["selector"])):
-            self._writer.remove(pod, partial(plan.hold, self._writer.owner, stored))
+            self._writer.remove(pod, partial(plan.hold, self._writer.owner.latest, stored))
 
     def before_creation(self, child: Desired, creation: plan.Write) -> plan.Write:
         """Return `creation` with the size of the previous StatefulSet, if the manifest leaves that to an autoscaler.
@@ -60,7 +60,7 @@ class Handover:
         key, spec = child.id.key, creation.body.get("spec", {})
         if "replicas" in spec or not spec.get("selector"):
             return creation
-        owner = self._writer.live_owner() or self._writer.owner.obj
+        owner = self._writer.owner.read_live() or self._writer.owner.obj
         recorded = owner.annotations.get(_annotation(key), "")
         sizes = [int(recorded)] if recorded.isdecimal() else []
         # Nothing is recorded if a user has deleted the StatefulSet with --cascade=orphan.
@@ -79,15 +79,15 @@ class Handover:
     def finish(self, child: Desired, stored: Object) -> str:
         """Release or delete the held pods, and enlarge the remaining claims. Return what `stored` still waits for."""
         spec, waiting = stored.to_dict()["spec"], ""
-        self._writer.annotate_owner(_annotation(stored.key), "")
+        self._writer.owner.annotate(_annotation(stored.key), "")
         for pod in self._pods(stored.key, f"{HELD_FOR}={stored.name}"):
-            left = self._writer.remove(pod, partial(plan.let_go, self._writer.owner, spec))
+            left = self._writer.remove(pod, partial(plan.let_go, self._writer.owner.latest, spec))
             if left is not None and HELD_FOR in left.labels:
                 state = "is paused" if is_paused(left) else "has not been adopted yet"
                 state = "is terminating" if left.deletion_timestamp else state
                 waiting = waiting or f"the pod {pod.name} of its predecessor {state}"
         if waiting := waiting or self._pod_in_the_way(stored.key, spec):
-            self._writer.delays.append(_POLL_SECONDS)
+            self._writer.owner.delays.append(_POLL_SECONDS)
         elif self._grow_claims(stored.key, spec):
             self._writer.memory.handed_over[child.id] = stored.uid, stored.generation
         return waiting

@@ -71,9 +71,9 @@ def _decode(text: str) -> Mapping[str, CompletedJob]:
         return {}
 
 
-def encode(runs: dict[str, CompletedJob]) -> str | None:
-    """Return the value of the annotation; None removes it."""
-    return msgspec.json.encode(runs, order="sorted").decode() if runs else None
+def encode(runs: dict[str, CompletedJob]) -> str:
+    """Return the value of the annotation, which is empty if there is nothing to record."""
+    return msgspec.json.encode(runs, order="sorted").decode() if runs else ""
 
 
 def stand_in(manifest: Json, run: CompletedJob) -> Object:

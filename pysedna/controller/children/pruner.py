@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
-from informers import ApiError, Object, Resource
+from informers import ApiError, Json, Object
 from pysedna.controller.children import fields, marks, plan, propagation, retention
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.order import CRD, defined_kind
@@ -15,9 +15,8 @@ from pysedna.controller.children.plan import Write
 from pysedna.controller.children.propagation import Policy
 from pysedna.controller.children.result import Outcome
 from pysedna.controller.children.retention import Retention, Stored
-from pysedna.controller.children.writer import ChildWriter, Engine
+from pysedna.controller.children.writer import ChildWriter
 from pysedna.controller.errors import Cancelled
-from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.caches import get_live
 
 _NOT_DESIRED, _OWNER_DELETED = "it is no longer desired", "its owner is being deleted"
@@ -27,7 +26,7 @@ _OPTED_OUT = "its owner has opted out"
 class Pruner:
     """Deletes the children of one owner during one reconcile. If one deletion fails, the others go on."""
 
-    def __init__(self, engine: Engine, writer: ChildWriter, attempt: Attempt) -> None:
+    def __init__(self, writer: ChildWriter) -> None:
         self.left: list[ChildId] | None = None
         """The children that are no longer desired but stay. None until `prune` has found out."""
         self.waits_for: ChildId | None = None
@@ -36,7 +35,8 @@ class Pruner:
         """How the owner was deleted. None if it was not, or if `find_policy` has not found out."""
         self.has_pruned_all = False
         """Whether `finalize` has pruned the children of an owner that has opted out."""
-        self._engine, self._writer, self._attempt = engine, writer, attempt
+        self._writer, self._owner = writer, writer.owner
+        self._engine, self._attempt = writer.owner.engine, writer.owner.attempt
 
     def prune(
         self,
@@ -52,7 +52,7 @@ class Pruner:
             reached the cache since then is left to the next reconcile
         :param check: the option of `Context.apply_children`
         """
-        owner = self._writer.owner
+        owner = self._owner.latest
         stored = self._engine.kinds.stored(owner)
         # Drop the backoffs of children that are gone. Keep that of the owner, which `update_status` uses.
         present = {ChildId.of(owner.obj), *desired, *(child.id for child in stored)}
@@ -82,23 +82,21 @@ class Pruner:
         :param applied: the children that this reconcile has written
         """
 
-        def write(resource: Resource, current: Object) -> Object:
+        def record(current: Object) -> Json | None:
             witnesses, has_created = self._read_witnesses(children), self._writer.memory.has_created
             self.policy = propagation.decide(replace(owner, obj=current), witnesses, seen, has_created=has_created)
             value = propagation.annotation(current, self.policy)
-            if value == current.annotations.get(marks.PROPAGATION):
-                return current
-            metadata = {"resourceVersion": current.resource_version, "annotations": {marks.PROPAGATION: value}}
-            return resource.patch(current.key, {"metadata": metadata})
+            is_recorded = value == current.annotations.get(marks.PROPAGATION)
+            return None if is_recorded else {"metadata": {"annotations": {marks.PROPAGATION: value}}}
 
-        owner, children = self._writer.owner, [*self._children(applied).values()]
+        owner, children = self._owner.latest, [*self._children(applied).values()]
         is_undecided = owner.is_deleted and self.policy is None
         if is_undecided and (self._writer.memory.unanswered or retention.to_finalize(owner, children)):
-            self._writer.change_owner(write, quietly=True)
+            self._owner.update(record)
 
     def is_orphaned(self, child: Stored) -> bool:
         """Whether `child` outlives its owner because of the way in which the owner was deleted, or may have been."""
-        owner = self._writer.owner
+        owner = self._owner.latest
         if not owner.is_deleted or child.retention is Retention.KEEP:
             return False
         if not owner.can_be_referenced(child.obj.namespace):
@@ -110,7 +108,7 @@ class Pruner:
 
         If the owner has only opted out, the garbage collector does nothing. Then all children are pruned.
         """
-        owner, kinds = self._writer.owner, self._engine.kinds
+        owner, kinds = self._owner.latest, self._engine.kinds
         stored = self._children(applied)
         for child, kind in self._writer.memory.unanswered.items():
             if child not in stored and (obj := get_live(self._writer.resource(kind), child.key)) is not None:
@@ -123,7 +121,7 @@ class Pruner:
             return
         to_delete = retention.to_finalize(owner, children)
         if self.policy is None and (kept := sorted(child.id for child in to_delete if self.is_orphaned(child))):
-            self._writer.warn(
+            self._owner.warn(
                 "ChildrenKept",
                 f"kept {marks.name_some(kept)}: the operator cannot tell whether the object was deleted with "
                 "--cascade=orphan. If they and their data are no longer needed, delete them by hand",
@@ -137,7 +135,7 @@ class Pruner:
 
     def delete_late_children(self) -> None:
         """Delete the children that were created after their owner was finalized, by a write that had timed out."""
-        owner = self._writer.owner
+        owner = self._owner.latest
         stored = self._engine.kinds.stored(owner)
         if not owner.is_deleted:
             self._delete(retention.prunable(owner, stored, ())[0], stored, _OPTED_OUT)
@@ -151,12 +149,12 @@ class Pruner:
         self._delete(late, stored, "its owner has been deleted")
 
     def _children(self, applied: Collection[Outcome]) -> dict[ChildId, Stored]:
-        cached = {child.id: child for child in self._engine.kinds.stored(self._writer.owner)}
+        cached = {child.id: child for child in self._engine.kinds.stored(self._owner.latest)}
         return cached | {each.id: Stored(each.stored, each.owns) for each in applied if each.stored is not None}
 
     def _read_witnesses(self, children: Sequence[Stored]) -> Iterator[Object]:
         """Read the children that were given an owner reference. The cache may not show yet that they have lost it."""
-        owner = self._writer.owner
+        owner = self._owner.latest
         for child in children:
             if owner.can_be_referenced(child.obj.namespace):
                 live = get_live(self._writer.resource((child.obj.api_version, child.obj.kind)), child.id.key)
@@ -166,7 +164,7 @@ class Pruner:
 
     def _update_references(self, children: Sequence[Stored]) -> None:
         """Make sure that the garbage collector deletes these children with their owner, except those that are kept."""
-        owner = self._writer.owner
+        owner = self._owner.latest
         for child in children:
             if retention.is_deletable(child.obj, owner):
                 change = plan.release if child.retention is Retention.KEEP else plan.update_reference
@@ -208,7 +206,7 @@ class Pruner:
 
     def _deletion(self, child: Stored, cause: str, current: Object) -> Write | None:
         """Return the deletion of `current`, unless it has since been kept, paused, handed over or orphaned."""
-        owner = self._writer.owner
+        owner = self._owner.latest
         if current.deletion_timestamp is not None or not retention.is_deletable(current, owner):
             return None
         if Stored(current, child.owns).retention is not child.retention or is_paused(current):
@@ -218,6 +216,6 @@ class Pruner:
                 return None
             # The child has lost its owner reference. That may be an edit, or `kubectl delete --cascade=orphan` on the
             # owner, which our cache may not show yet. An orphan must stay, so ask the server.
-            if (live := self._writer.live_owner()) is None or live.deletion_timestamp is not None:
+            if (live := self._owner.read_live()) is None or live.deletion_timestamp is not None:
                 raise Cancelled("the object has been deleted")
         return plan.deletion(current, cause)

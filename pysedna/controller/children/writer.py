@@ -6,12 +6,10 @@ If the server refuses a write because the cache was stale, the child is read and
 from __future__ import annotations
 
 import logging
-import threading
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
-from functools import partial
-from typing import Any, Protocol
+from dataclasses import replace
+from typing import Protocol
 
 from informers import (
     AlreadyExistsError,
@@ -28,38 +26,20 @@ from informers import (
 )
 from pysedna.controller.children import fights, marks, plan, secrets
 from pysedna.controller.children.desired import Desired
-from pysedna.controller.children.marks import Adopt, ChildId, Owner, Relation
+from pysedna.controller.children.marks import ChildId, Relation
 from pysedna.controller.children.memory import Memory
-from pysedna.controller.children.owned import OwnedKinds
+from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.result import Outcome
 from pysedna.controller.children.retries import FailedWrite, Request
 from pysedna.controller.errors import Cancelled, OwnershipConflict, TemporaryError
-from pysedna.controller.helpers.ownership import add_finalizer, write_checked
-from pysedna.controller.loop.attempt import Attempt
+from pysedna.controller.helpers.ownership import write_checked
 from pysedna.controller.loop.caches import get_live
 from pysedna.controller.loop.guarded_backend import is_held
-from pysedna.controller.loop.own_versions import OwnVersions
 from pysedna.controller.loop.request_pool import Task
 
-_log = logging.getLogger(__name__)
 _WRITES = 8  # for one child, including those that meet a conflict
 _UNWATCHED_SECONDS = 10.0  # between two checks whether a child that is not cached is gone
-
-
-@dataclass(frozen=True, slots=True)
-class Engine:
-    """What the reconciles of one reconciler share. `name` and `adopt` are the options of `Manager.reconciler`."""
-
-    name: str
-    adopt: Adopt
-    kinds: OwnedKinds
-    own_versions: OwnVersions = field(default_factory=OwnVersions)
-
-    @property
-    def finalizer(self) -> str:
-        """The finalizer of the reconciler."""
-        return marks.finalizer_of(self.name)
 
 
 class Replacer(Protocol):
@@ -73,17 +53,12 @@ class Replacer(Protocol):
 class ChildWriter:
     """Writes the children of one owner during one reconcile. Different children may be written at the same time."""
 
-    def __init__(self, engine: Engine, owner: Object, memory: Memory, attempt: Attempt) -> None:
-        self.owner = Owner(owner, engine.name, engine.adopt)
-        """Replaced when it is patched."""
-        self.delays: list[float] = []
-        """When to reconcile again, in seconds, for work that no event will trigger, such as a throttled write."""
+    def __init__(self, owner: OwnerHandle, memory: Memory) -> None:
+        self.owner, self.memory = owner, memory
         self.errors: list[Exception] = []
         """What the writes of `with_backoff` have raised in this reconcile."""
-        self.memory = memory
-        self._engine, self._attempt = engine, attempt
+        self._engine, self._attempt = owner.engine, owner.attempt
         self._resources: dict[tuple[str, str], Resource] = {}
-        self._lock = threading.Lock()
 
     def resource(self, kind: tuple[str, str]) -> Resource:
         """Return the resource of a kind. Its objects have their managedFields."""
@@ -97,12 +72,14 @@ class ChildWriter:
         :param check: raise the error of a write that fails now
         """
         retries = self.memory.retries
-        errors = retries.send(self.owner, writes, self._attempt.run_all)
+        errors = retries.send(self.owner.latest, writes, self._attempt.run_all)
         if errors and check:
             raise errors[0]
         self.errors += errors
-        failed_writes = {request: each for request in writes if (each := retries.failed_write(self.owner, request))}
-        self.delays += [retries.delay(self.owner, request) for request in failed_writes]
+        failed_writes = {
+            request: each for request in writes if (each := retries.failed_write(self.owner.latest, request))
+        }
+        self.owner.delays += [retries.delay(self.owner.latest, request) for request in failed_writes]
         return failed_writes
 
     def converge(self, desired: Desired, outcome: Outcome, replacer: Replacer | None, *, check: bool) -> None:
@@ -112,17 +89,16 @@ class ChildWriter:
         """
         resource, first = self.resource(desired.kind), True
         # Add the finalizer first. If the owner were deleted between the two writes, the child would be left behind.
-        finalizer = self._engine.finalizer  # keeps the owner until the reconciler has cleaned up
-        if plan.needs_finalizer(self.owner, desired) and finalizer not in self.owner.obj.finalizers:
-            self.change_owner(lambda owners, owner: add_finalizer(owners, owner, finalizer), quietly=True)
+        if plan.needs_finalizer(self.owner.latest, desired) and self._engine.finalizer not in self.owner.obj.finalizers:
+            self.owner.add_finalizer()
         if outcome.stored is not None and secrets.may_be_rewritten(desired, outcome.stored):
-            trials = [resource.create(secrets.trial(self.owner, desired), dry_run=True) for _ in range(2)]
+            trials = [resource.create(secrets.trial(self.owner.latest, desired), dry_run=True) for _ in range(2)]
             desired = secrets.with_admitted_values(desired, outcome.stored, *trials)
         for _ in range(_WRITES):
-            if (write := plan.next_write(self.owner, desired, outcome.stored)) is None:
+            if (write := plan.next_write(self.owner.latest, desired, outcome.stored)) is None:
                 return
-            if first and (delay := self.memory.fights.delay(self.owner, desired.id, write)):
-                self.delays.append(delay)
+            if first and (delay := self.memory.fights.delay(self.owner.latest, desired.id, write)):
+                self.owner.delays.append(delay)
                 outcome.waiting, outcome.is_slowed = fights.describe(desired.id, write), True
                 return
             before = outcome.stored
@@ -175,42 +151,7 @@ class ChildWriter:
     def expect_deletion(self, child: Object) -> None:
         """Poll for a terminating child if the cache does not select it, because we get no event when it is gone."""
         if not self._engine.kinds[child.api_version, child.kind].cache.selects(child):
-            self.delays.append(_UNWATCHED_SECONDS)
-
-    def change_owner(self, write: Callable[[Resource, Object], Object], *, quietly: bool = False) -> None:
-        """Call `write` with the owner, and again with a newer state after a conflict. It returns what it has stored.
-
-        :param quietly: the event for this write causes no reconcile, which would cut a ``requeue_after`` short. The
-            write must name the resourceVersion
-        """
-
-        def checked(current: Object | None) -> Object:
-            if current is None or current.uid != known.uid:
-                raise Cancelled("the object has been deleted")
-            send = partial(write, resource, current)
-            return self._engine.own_versions.write(current, send) if quietly else send()
-
-        with self._lock:
-            known, resource = self.owner.obj, self._owners()
-            self.owner = replace(self.owner, obj=write_checked(resource, known.key, known, checked))
-
-    def annotate_owner(self, name: str, value: str) -> None:
-        """Set an annotation of the owner, or remove it if `value` is empty. That causes no reconcile."""
-
-        def write(resource: Resource, owner: Object) -> Object:
-            metadata = {"resourceVersion": owner.resource_version, "annotations": {name: value or None}}
-            return resource.patch(owner.key, {"metadata": metadata})
-
-        if value != self.owner.obj.annotations.get(name, ""):
-            self.change_owner(write, quietly=True)
-
-    def live_owner(self) -> Object | None:
-        """Read the owner from the server; None if it is gone."""
-        owner = get_live(self._owners(), self.owner.obj.key)
-        return owner if owner is not None and owner.uid == self.owner.obj.uid else None
-
-    def _owners(self) -> Resource:
-        return self._attempt.client.resource(self.owner.obj.api_version, self.owner.obj.kind)
+            self.owner.delays.append(_UNWATCHED_SECONDS)
 
     def _send_or_clear(
         self, desired: Desired, stored: Object | None, write: Write, replacer: Replacer | None
@@ -226,7 +167,11 @@ class ChildWriter:
         except RequestError as error:
             # A creation that timed out may still succeed, even after the owner is gone. The garbage collector will not
             # delete a child without an owner reference, so remember to look for it.
-            if error.maybe_applied and stored is None and not self.owner.can_be_referenced(desired.id.key.namespace):
+            if (
+                error.maybe_applied
+                and stored is None
+                and not self.owner.latest.can_be_referenced(desired.id.key.namespace)
+            ):
                 self.memory.unanswered[desired.id] = desired.kind
             if not isinstance(error, ApiError):
                 raise
@@ -236,7 +181,7 @@ class ChildWriter:
                 return write, self._send(desired.kind, desired.id, write)
             if stored is None or write.method != "apply":
                 raise
-            remedy = plan.after_rejection(self.owner, desired, stored, write, error)
+            remedy = plan.after_rejection(self.owner.latest, desired, stored, write, error)
             if remedy is None:
                 raise
         if remedy.method == "apply":
@@ -253,7 +198,7 @@ class ChildWriter:
     def _check_valid(self, desired: Desired, stored: Object) -> None:
         """Raise if the manifest is invalid even for a new object. Never delete a child that we cannot recreate."""
         try:
-            self.resource(desired.kind).create(plan.dry_run_body(self.owner, desired, stored), dry_run=True)
+            self.resource(desired.kind).create(plan.dry_run_body(self.owner.latest, desired, stored), dry_run=True)
         except ApiError as error:
             if not plan.may_be_name_or_quota_clash(error):
                 raise
@@ -264,14 +209,14 @@ class ChildWriter:
         Our cache may not show yet that the owner was deleted with ``--cascade=orphan``, and a new reference to it would
         get the child deleted. client-go's RecheckDeletionTimestamp makes the same live read.
         """
-        live = self.live_owner()
-        if live is None or (live.deletion_timestamp is not None and not self.owner.is_deleted):
+        live = self.owner.read_live()
+        if live is None or (live.deletion_timestamp is not None and not self.owner.latest.is_deleted):
             raise Cancelled("the object has been deleted")
         if relation is Relation.RELOCATED:
             with suppress(ForbiddenError, ScopeError):
-                if get_live(self._owners(), ObjectKey.parse(child.annotations[marks.OWNER])) is None:
+                if get_live(self.owner.resource(), ObjectKey.parse(child.annotations[marks.OWNER])) is None:
                     return
-            raise OwnershipConflict(marks.explain_foreign_child(child, self.owner))
+            raise OwnershipConflict(marks.explain_foreign_child(child, self.owner.latest))
 
     def _send(self, kind: tuple[str, str], child: ChildId, write: Write) -> Object | None:
         resource, manager = self.resource(kind), self._engine.name
@@ -296,25 +241,14 @@ class ChildWriter:
         return left if left is not None and is_held(left) else None
 
     def _report(self, child: ChildId, write: Write) -> None:
-        self.log(logging.INFO, "%s %s (%s)", write.verb, child, write.cause)
+        self.owner.log(logging.INFO, "%s %s (%s)", write.verb, child, write.cause)
         if write.method == "delete":
             message = f"deleted {child} ({write.cause})"
             self._attempt.recorder.event(self.owner.obj, "Normal", "ChildDeleted", message, log=False)
 
     def _count(self, child: ChildId, write: Write) -> None:
-        if self.memory.fights.count(self.owner, child, write):
-            self.warn("ChildKeepsChanging", fights.describe(child, write))
-
-    def warn(self, reason: str, message: str) -> None:
-        """Log a warning about the owner, and record it as an event."""
-        # The recorder would not log it if the owner's earlier failures have used up the rate limit of its events.
-        self.log(logging.WARNING, "%s: %s", reason, message)
-        self._attempt.recorder.event(self.owner.obj, "Warning", reason, message, log=False)
-
-    def log(self, level: int, message: str, *arguments: Any) -> None:
-        """Log a line that starts with the kind and the key of the owner."""
-        extra = getattr(self._attempt.log, "extra", None)
-        _log.log(level, f"%s: {message}", self.owner, *arguments, extra=extra)
+        if self.memory.fights.count(self.owner.latest, child, write):
+            self.owner.warn("ChildKeepsChanging", fights.describe(child, write))
 
 
 def _has_managers(child: Object | None) -> bool:

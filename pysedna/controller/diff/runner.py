@@ -188,10 +188,11 @@ def _reconcile(controller: Controller, obj: Object, attempt: Attempt, children: 
         if not isinstance(handler, ObjectReconciler) or handler.spec.is_finalizing(obj):
             raise ControllerError("it is being deleted, and a dry run does not finalize")
     elif isinstance(handler, ObjectReconciler):
-        if (run := handler.new_run(obj.key, attempt)) is not None:
-            children.append(run.children)
-            run.preview()
-            _check_finished(run.children)
+        if (prepared := handler.prepare_preview(obj.key, attempt)) is not None:
+            reconciliation, child_set = prepared
+            children.append(child_set)
+            reconciliation.preview()
+            _check_finished(child_set)
     elif is_paused(obj):  # such a function checks the annotation itself, and would do nothing
         raise ControllerError(f"it is paused, and {controller.name} was not added with manager.reconciler")
     elif inspect.isawaitable(result := handler(obj.key, attempt)):

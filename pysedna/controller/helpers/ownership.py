@@ -241,7 +241,7 @@ def add_finalizer(resource: Resource[ModelT], obj: ObjectLike, finalizer: str) -
     obj = _with_all_finalizers(obj, finalizer)
     if finalizer in obj.finalizers:
         return from_object(obj, resource.model)
-    return write_finalizers(resource, obj, [*obj.finalizers, finalizer])
+    return _write_finalizers(resource, obj, [*obj.finalizers, finalizer])
 
 
 @checked
@@ -260,12 +260,12 @@ def remove_finalizer(resource: Resource[ModelT], obj: ObjectLike, finalizer: str
     if finalizer not in obj.finalizers:
         return from_object(obj, resource.model)
     try:
-        return write_finalizers(resource, obj, [name for name in obj.finalizers if name != finalizer])
+        return _write_finalizers(resource, obj, [name for name in obj.finalizers if name != finalizer])
     except NotFoundError:
         return None
 
 
-def write_finalizers(resource: Resource[ModelT], obj: Object, finalizers: list[str]) -> ModelT:
+def _write_finalizers(resource: Resource[ModelT], obj: Object, finalizers: list[str]) -> ModelT:
     """Set the finalizers of this version of `obj`. Raises ConflictError."""
     return resource.patch(obj.key, {"metadata": {"resourceVersion": obj.resource_version, "finalizers": finalizers}})
 

@@ -16,11 +16,13 @@ _AWAITED_EVENTS = 64  # per object; a new list skips events, so some never come
 
 
 class OwnVersions:
-    """Thread-safe, with one write at a time for each key."""
+    """Thread-safe, with one write at a time for each key.
 
-    def __init__(self) -> None:
-        self.enqueue: Callable[[ObjectKey], None] = lambda key: None
-        """Called if an event that was held back turns out to be for another client's write."""
+    :param enqueue: called if an event that was held back turns out to be for another client's write
+    """
+
+    def __init__(self, enqueue: Callable[[ObjectKey], None]) -> None:
+        self._enqueue = enqueue
         self._lock = threading.Lock()
         self._successors: dict[ObjectKey, FIFOCache[str, str]] = {}  # the version that we wrote over each version
         self._held: dict[ObjectKey, list[tuple[str, str]]] = {}  # has a key while its write is under way
@@ -39,7 +41,7 @@ class OwnVersions:
                     successors[current.resource_version] = written.resource_version
                 ours = [self._take(key, old, new) for old, new in self._held.pop(key)]
             if not all(ours):
-                self.enqueue(key)
+                self._enqueue(key)
         return written
 
     def absorb(self, old: Object, new: Object) -> bool:

@@ -276,12 +276,11 @@ class Manager(Declarations):
             while_paused,
             manages,
         )
-        with self._adding(name, options):
+        with self._adding(name, options) as queue:
             handler = ObjectReconciler(
-                spec, own, cache_of=self._watched.cache, clock=self._clock, verdicts=self._verdicts
+                spec, own, queue=queue, cache_of=self._watched.cache, clock=self._clock, verdicts=self._verdicts
             )
-            controller = self._add_controller(name, handler, [*handler.watches, *watches], owned, options)
-            handler.attach(controller)
+            controller = self._add_controller(name, handler, queue, [*handler.watches, *watches], owned, options)
         # A standby has the same objects in its cache. It reports 0, so that the sum over all replicas is right.
         is_leader_only = self._lifecycle.controller_group(controller.needs_leadership) is self._lifecycle.leaders
         is_active = self.is_leader if is_leader_only else lambda: True
@@ -327,10 +326,10 @@ class Manager(Declarations):
         function = reconcile_function(reconcile)
         options["workers"] = _workers(options.get("workers"), function)
         own, owned = _own_watch(kind, predicates, cache), _as_owns(owns)
-        with self._adding(name, options):
+        with self._adding(name, options) as queue:
             sources = [own, *(self._watched.watch_children(child, kind) for child in owned), *watches]
             handler = KeyReconciler(function)
-            return self._add_controller(name, handler, sources, owned, options)
+            return self._add_controller(name, handler, queue, sources, owned, options)
 
     @overload
     def task(
@@ -379,9 +378,9 @@ class Manager(Declarations):
                 if controller.kind == kind_of(kind) and not is_task and controller.cache.has(key):
                     controller.enqueue(key)
 
-        with self._adding(name, {}):
-            tasks = ObjectTasks(name, function, self._watched.cache(own), self.runtime, reconcile)
-            tasks.enqueue = self._add_controller(name, tasks, [own], [], {}).enqueue
+        with self._adding(name, {}) as queue:
+            tasks = ObjectTasks(name, function, self._watched.cache(own), queue, self.runtime, reconcile)
+            self._add_controller(name, tasks, queue, [own], [], {})
             self._lifecycle.controller_group().add(tasks)
 
     @checked
@@ -409,29 +408,36 @@ class Manager(Declarations):
         return value_of(self.runtime.values, lifespan)
 
     @contextmanager
-    def _adding(self, name: str, options: WorkerOptions) -> Iterator[None]:
-        """Raise unless a controller of this name can be added. The block adds it, and it is started afterwards."""
+    def _adding(self, name: str, options: WorkerOptions) -> Iterator[WorkQueue[ObjectKey]]:
+        """Yield the queue for a new controller. The block adds the controller, which is started afterwards."""
         group = self._lifecycle.controller_group(options.get("needs_leadership", True))
         if group.stop.is_set():
             raise ManagerStopped(f"cannot add controller {name!r}: manager {self.name!r} is stopping")
         with self._lock, self._lifecycle.adding_informers():
             if name in self._controllers:
                 raise DuplicateName(f"manager {self.name!r} already has a controller named {name!r}")
-            yield
+            limiter = options.get("rate_limiter")
+            yield WorkQueue(name, rate_limiter=limiter, clock=self._clock, metrics=self._queue_metrics)
         group.add(self._controllers[name])
 
     def _add_controller(
-        self, name: str, handler: Handler, watches: list[Watch], owns: list[Owns], options: WorkerOptions
+        self,
+        name: str,
+        handler: Handler,
+        queue: WorkQueue[ObjectKey],
+        watches: list[Watch],
+        owns: list[Owns],
+        options: WorkerOptions,
     ) -> Controller:
         own, *others = watches
-        keywords: dict[str, Any] = {**options}
-        limiter, needs_leadership = keywords.pop("rate_limiter", None), options.get("needs_leadership", True)
+        keywords: dict[str, Any] = {option: value for option, value in options.items() if option != "rate_limiter"}
+        needs_leadership = options.get("needs_leadership", True)
         self._controllers[name] = Controller(
             name,
             handler,
             [(self._watched.bind(watch, own), self._watched.informer(watch)) for watch in watches],
             client=self.client,
-            queue=WorkQueue(name, rate_limiter=limiter, clock=self._clock, metrics=self._queue_metrics),
+            queue=queue,
             clock=self._clock,
             gate=self._lifecycle.gate(needs_leadership),
             is_ours=self._lifecycle.key_filter(needs_leadership),

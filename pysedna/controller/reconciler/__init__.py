@@ -1,19 +1,21 @@
 """`Manager.reconciler`: decodes an object, calls the user's function, and manages its status, children and finalizer.
 
-`object_events` decides which events cause a reconcile. `reconciler` then reads the object and starts a `run.Run`:
+`object_events` decides which events cause a reconcile. `reconciler` then reads the object and creates three things that
+last for this one reconcile: an `OwnerHandle`, which has the latest version of the object and sends all its writes, a
+`ChildSet` for its children, and a `StatusSession` for its status. `Reconciliation.run` takes them through these steps:
 
 1. Store the status changes that the previous reconcile could not save.
 2. Add our finalizer if there is a `finalize` or `manages` function.
-3. Call the function with a copy of the object, see `subject`. It applies its children through the package `children`.
+3. Call the function with a copy of the object, see `call`. It applies its children through the package `children`.
 4. Prune the children that are no longer desired.
 5. Compute the condition Ready (`status`), and write it with the function's changes (`status_writer`).
 
-For an object that is being deleted and has our finalizer, `finalize` is called instead. When it has finished, we delete
-the children that cannot be left to the garbage collector, and remove the finalizer.
+For an object that is being deleted and has our finalizer, `Finalization.run` calls `finalize` instead. When that
+function has finished, we delete the children that cannot be left to the garbage collector, and remove the finalizer.
 
 An object that `manages` rejects is ignored, unless it has our finalizer. Then it has opted out, and is finalized too.
 
-For a paused object, none of this happens: `Run.pause` only reports the pause.
+For a paused object, none of this happens: `paused` only reports the pause.
 
 Invariants:
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import logging
 import math
-from collections.abc import Callable, Container, Sequence
+from collections.abc import Container, Sequence
 
 from cachetools import TTLCache
 
@@ -22,7 +22,7 @@ from pysedna.controller.loop.predicates import Predicate
 from pysedna.controller.reconciler import status
 from pysedna.controller.reconciler.spec import ReconcilerSpec
 from pysedna.controller.reconciler.status_writer import status_of
-from workqueue import Clock
+from workqueue import Clock, WorkQueue
 
 _log = logging.getLogger(__name__)
 _FIRST_DELAY, _LONGEST_DELAY = 1.0, 300.0  # seconds until a Ready that another client has replaced is corrected
@@ -38,9 +38,10 @@ class ObjectEvents:
         versions: OwnVersions,
         predicates: Sequence[Predicate],
         reconciled: Container[ObjectKey],
+        queue: WorkQueue[ObjectKey],
         clock: Clock,
     ) -> None:
-        self.enqueue_after: Callable[[ObjectKey, float], None] = lambda key, seconds: None
+        self._queue = queue
         self.deletions: dict[str, Policy | None] = {}
         """By the uid of each object that is being deleted, what its events have proved about that deletion."""
         self._spec, self._versions, self._predicates, self._reconciled = spec, versions, predicates, reconciled
@@ -91,7 +92,8 @@ class ObjectEvents:
         Another operator would answer each correction with its own, so the delay doubles every time.
         """
         delay = self._delays[key] = min(2 * self._delays.get(key, 0.0), _LONGEST_DELAY) or _FIRST_DELAY
-        self.enqueue_after(key, delay)
+        _log.debug("%s %s: queued because another client has replaced Ready, due in %g s", self._spec.name, key, delay)
+        self._queue.add_after(key, delay)
 
     def _warn_of_other_finalizers(self, obj: Object) -> None:
         others = [name for name in obj.finalizers if name not in (ORPHAN, FOREGROUND)]

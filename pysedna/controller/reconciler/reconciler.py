@@ -1,6 +1,6 @@
 """`ObjectReconciler`: what `Manager.reconciler` declares, and what it remembers between reconciles.
 
-`run` has the steps of one reconcile.
+`reconciliation` and `finalization` have the steps of one reconcile.
 """
 
 from __future__ import annotations
@@ -15,24 +15,29 @@ from cachetools import TTLCache
 
 from informers import FieldSelector, InvalidNameError, Object, ObjectKey, ScopeError
 from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.engine import Engine
 from pysedna.controller.children.owned import OwnedKinds
+from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.children.pause import is_paused
-from pysedna.controller.children.writer import Engine
 from pysedna.controller.errors import TerminalError
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.caches import Cache, get_live
-from pysedna.controller.loop.controller import Controller, KeyFilter
+from pysedna.controller.loop.controller import KeyFilter
+from pysedna.controller.loop.own_versions import OwnVersions
 from pysedna.controller.loop.result import Result
 from pysedna.controller.loop.watches import Watch
 from pysedna.controller.reconciler import status
+from pysedna.controller.reconciler.finalization import Finalization
 from pysedna.controller.reconciler.object_events import ObjectEvents
+from pysedna.controller.reconciler.paused import report_pause
+from pysedna.controller.reconciler.reconciliation import Reconciliation
 from pysedna.controller.reconciler.record import Record
-from pysedna.controller.reconciler.run import Run, Shared
+from pysedna.controller.reconciler.shared import Shared
 from pysedna.controller.reconciler.spec import ReconcilerSpec
-from pysedna.controller.reconciler.status_writer import StatusWriter
-from pysedna.controller.reconciler.subject import is_custom
+from pysedna.controller.reconciler.status_session import StatusSession
+from pysedna.controller.reconciler.status_writer import ReportedFields
 from pysedna.controller.reconciler.verdicts import Verdicts
-from workqueue import Clock
+from workqueue import Clock, WorkQueue
 
 _log = logging.getLogger(__name__)
 # How long a request that timed out may still take effect. The server gives up after 60 seconds.
@@ -46,6 +51,7 @@ class ObjectReconciler:
 
     `watches` are those that its controller needs: `own` with what this class has to see, then one for each of `owns`.
 
+    :param queue: the work queue of its controller
     :param cache_of: returns the cache for a watch
     :param verdicts: shared by the reconcilers of a manager
     """
@@ -55,6 +61,7 @@ class ObjectReconciler:
         spec: ReconcilerSpec,
         own: Watch,
         *,
+        queue: WorkQueue[ObjectKey],
         cache_of: Callable[[Watch], Cache],
         clock: Clock,
         verdicts: Verdicts,
@@ -72,23 +79,17 @@ class ObjectReconciler:
         self._cache.informer.add_index(self._paused_index, lambda obj: [_PAUSED] if is_paused(obj) else [])
         kinds = OwnedKinds(spec.name, spec.owns, self._cache, adopt=bool(spec.adopt), cache_of=cache_of)
         fields = status.REPORTED_FIELDS if spec.reports_status else ()
-        engine = Engine(spec.name, spec.adopt, kinds)
-        statuses = StatusWriter(spec.name, fields, engine.own_versions, custom=is_custom(spec.kind))
+        engine = Engine(spec.name, spec.adopt, kinds, OwnVersions(queue.add))
         verdicts.selects[spec.name] = self._cache.selects
-        self.shared = Shared(spec, engine, statuses, verdicts)
+        self.shared = Shared(spec, engine, ReportedFields(spec.name, fields), verdicts)
         self._records: dict[ObjectKey, Record] = {}
-        events = self._events = ObjectEvents(spec, engine.own_versions, own.predicates, self._records, clock)
+        events = self._events = ObjectEvents(spec, engine.own_versions, own.predicates, self._records, queue, clock)
         self.watches = [replace(own, predicates=[events.should_reconcile], observers=[events.observe]), *kinds.watches]
         self._clock = clock
         self._lock = threading.Lock()
         # Owners that we finalized after the creation of a child had timed out. That child may still appear, and without
         # an owner reference only we can delete it. The same goes for any late child of an owner that has opted out.
         self._awaiting: TTLCache[ObjectKey, Object] = TTLCache(math.inf, _LATE_SECONDS, clock.now)
-
-    def attach(self, controller: Controller) -> None:
-        """Give it the controller that runs it, so that it can queue the keys of events that it has held back."""
-        self.shared.engine.own_versions.enqueue = controller.enqueue
-        self._events.enqueue_after = lambda key, seconds: controller.enqueue(key, after=seconds)
 
     def count_paused(self, is_ours: KeyFilter) -> int:
         """Return how many of this replica's objects are paused. Thread-safe."""
@@ -127,16 +128,30 @@ class ObjectReconciler:
             # the children. Wait for it.
             if obj.uid not in self._events.deletions:
                 return _LOADING
+        owner, children, session = self._begin(obj, record, attempt)
         if is_paused(obj):
-            return Run(self.shared, obj, record, attempt).pause(self._events.deletions.get(obj.uid))
+            return report_pause(owner, children, session, self._events.deletions.get(obj.uid))
         if not is_finalizing:
-            return Run(self.shared, obj, record, attempt).reconcile()
-        return self._finalize(obj, record, attempt)
+            return Reconciliation(owner, children, session).run()
+        try:
+            return Finalization(owner, children, session).run(self._events.deletions.get(obj.uid))
+        # Do this after an error too: the request that removes the finalizer may have timed out but succeeded.
+        finally:
+            if children.pruner.has_pruned_all or (record.unanswered and children.pruner.policy == "Cascade"):
+                with self._lock:
+                    self._awaiting[obj.key] = obj
 
-    def new_run(self, key: ObjectKey, attempt: Attempt) -> Run | None:
-        """Return a run that knows nothing of earlier ones, for `Run.preview`; None if the object is gone."""
-        obj = self._read(key, attempt)
-        return None if obj is None else Run(self.shared, obj, Record(obj, self._clock), attempt)
+    def prepare_preview(self, key: ObjectKey, attempt: Attempt) -> tuple[Reconciliation, ChildSet] | None:
+        """Return a reconciliation that knows nothing of earlier ones, and its children; None if the object is gone."""
+        if (obj := self._read(key, attempt)) is None:
+            return None
+        owner, children, session = self._begin(obj, Record(obj, self._clock), attempt)
+        return Reconciliation(owner, children, session), children
+
+    def _begin(self, obj: Object, record: Record, attempt: Attempt) -> tuple[OwnerHandle, ChildSet, StatusSession]:
+        owner = OwnerHandle(obj, self.shared.engine, attempt)
+        children = ChildSet(owner, record)
+        return owner, children, StatusSession(owner, children, record, self.shared)
 
     def _read(self, key: ObjectKey, attempt: Attempt) -> Object | None:
         """Return the object. One that is not managed counts as gone, unless we still have to clean up after it."""
@@ -162,16 +177,6 @@ class ObjectReconciler:
             self.shared.verdicts.forget(record.uid, self.spec.name)
             self.shared.engine.own_versions.forget(key)
 
-    def _finalize(self, obj: Object, record: Record, attempt: Attempt) -> Result | None:
-        run = Run(self.shared, obj, record, attempt)
-        try:
-            return run.finalize(self._events.deletions.get(obj.uid))
-        # Do this after an error too: the request that removes the finalizer may have timed out but succeeded.
-        finally:
-            if run.pruner.has_pruned_all or (record.unanswered and run.pruner.policy == "Cascade"):
-                with self._lock:
-                    self._awaiting[obj.key] = obj
-
     def _delete_late_children(self, key: ObjectKey, current: Object | None, attempt: Attempt) -> None:
         """Delete the children that appeared after we had finalized their owner.
 
@@ -184,4 +189,5 @@ class ObjectReconciler:
             if owner is not None and current is not None and owner.deletion_timestamp is None:
                 del self._awaiting[key]  # it has opted in again, or its cleanup is about to be repeated
         if owner is not None and (current is None or current.uid != owner.uid):
-            ChildSet(self.shared.engine, owner, Record(owner, self._clock), attempt).pruner.delete_late_children()
+            children = ChildSet(OwnerHandle(owner, self.shared.engine, attempt), Record(owner, self._clock))
+            children.pruner.delete_late_children()

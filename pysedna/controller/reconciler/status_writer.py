@@ -13,10 +13,9 @@ import msgspec
 
 from informers import Client, ConflictError, InvalidError, Json, NotFoundError, Object, RequestError, Resource
 from informers.objects import rfc3339
+from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.errors import TerminalError
 from pysedna.controller.helpers.changes import content_of, merge_patch, rebase, with_changes
-from pysedna.controller.loop.caches import get_live
-from pysedna.controller.loop.own_versions import OwnVersions
 from pysedna.controller.reconciler import status
 from pysedna.controller.reconciler.status import Report
 
@@ -37,24 +36,22 @@ class Change(NamedTuple):
 
 
 @dataclass(slots=True)
-class Draft:
-    """The status of an object during one reconcile.
+class Baseline:
+    """What the function has started from. Its changes to the status are the difference to this.
 
-    :param obj: as the function got it
-    :param current: the latest state of the object that is known
-    :param base: the status that the function has started from, or last saved
-    :param before: `base` as the model sees it
+    :param seen: the version of the object that the function got
+    :param stored: the status of `seen`, or the status that the function has last saved
+    :param decoded: `stored` as the model shows it, with defaults and without unknown fields
     """
 
-    obj: Object
-    current: Object
-    base: Json
-    before: Json
+    seen: Object
+    stored: Json
+    decoded: Json
 
     def change(self, after: Json) -> Change:
         """Return the change that leads to `after`, the status of the model."""
-        new = with_changes(self.base, self.before, after)
-        return Change(new if after == self.before else with_changes(self.base, self.before, self.before), new)
+        new = with_changes(self.stored, self.decoded, after)
+        return Change(new if after == self.decoded else with_changes(self.stored, self.decoded, self.decoded), new)
 
 
 class _OnlyStatus(msgspec.Struct, gc=False):
@@ -74,141 +71,152 @@ def is_temporary(error: Exception) -> bool:
     return isinstance(error, RequestError) and error.retriable
 
 
+class ReportedFields:
+    """The fields of `status.REPORTED_FIELDS` that one reconciler writes. It gives up those that the schema rejects."""
+
+    def __init__(self, reconciler: str, fields: Collection[str]) -> None:
+        self.names = frozenset(fields)
+        self._reconciler = reconciler
+
+    def give_up(self, fields: set[str], reason: object) -> None:
+        """Stop writing these fields, and log a warning."""
+        if fields := fields & self.names:
+            self.names -= fields
+            message = "%s does not write %s, which the schema refuses: %s"
+            _log.warning(message, self._reconciler, " or ".join(fields), reason)
+
+    def drop_pruned(self, desired: Json, written: Object) -> None:
+        """Stop writing the fields of `desired` that the server has silently dropped, because the CRD lacks them.
+
+        Otherwise the status would always look changed, and every reconcile would write it.
+        """
+        stored = written.get("status") or {}
+        self.names -= desired.keys() - stored.keys()
+        if status.CONDITION_GENERATION in self.names and status.CONDITIONS in self.names:
+            sent, kept = (_has_generation(each.get(status.CONDITIONS)) for each in (desired, stored))
+            if sent and not kept:
+                self.names -= {status.CONDITION_GENERATION}
+
+
+@dataclass(frozen=True, slots=True)
 class StatusWriter:
-    """Writes the statuses for one reconciler. `fields` are those of `status.REPORTED_FIELDS` that it reports."""
+    """Writes the status of one object with one client. `is_custom` says whether the object is a custom resource."""
 
-    def __init__(self, name: str, fields: Collection[str], versions: OwnVersions, *, custom: bool) -> None:
-        self.fields = frozenset(fields)
-        """Loses the fields that the schema turns out not to allow."""
-        self._name, self._custom = name, custom
-        self._versions = versions
+    owner: OwnerHandle
+    baseline: Baseline
+    fields: ReportedFields
+    client: Client
+    is_custom: bool
 
-    def write(self, draft: Draft, change: Change, report: Reporter | None, client: Client) -> None:
-        """Store `change` and `report`. If the schema refuses the report, the change is stored without it."""
-        resource = client.resource(draft.obj.api_version, draft.obj.kind)
-        fields = self.fields
+    def write(self, change: Change, report: Reporter | None) -> None:
+        """Store `change` and `report`. If the schema rejects the report, the change is stored without it."""
+        fields = self.fields.names
         try:
-            self._write(resource, draft, change, report, fields)
+            self._write(change, report, fields)
         except InvalidError as error:
-            if missing := _required_but_empty(error, draft.before, change.new):
-                self.write(draft, Change(change.old, change.new | missing), report, client)
+            if missing := _required_but_empty(error, self.baseline.decoded, change.new):
+                self.write(Change(change.old, change.new | missing), report)
             elif not fields:
                 raise
-            elif not (
-                status.VERDICTS in fields and self._write_without_verdicts(resource, draft, change, report, error)
-            ):
-                self._write_without_report(resource, draft, change, error)
+            elif not (status.VERDICTS in fields and self._write_without_verdicts(change, report, error)):
+                self._write_without_report(change, error)
 
-    def _write_without_verdicts(
-        self, resource: Resource, draft: Draft, change: Change, report: Reporter | None, error: InvalidError
-    ) -> bool:
+    def _write_without_verdicts(self, change: Change, report: Reporter | None, error: InvalidError) -> bool:
         """Retry without our own conditions, but still date those of the function. Return whether it worked."""
         if report is None or status.CONDITIONS not in _refused(error):
             return False
         try:
-            self._write(resource, draft, change, report, self.fields - {status.VERDICTS})
+            self._write(change, report, self.fields.names - {status.VERDICTS})
         except InvalidError:
             return False
-        self._give_up({status.VERDICTS}, error)
+        self.fields.give_up({status.VERDICTS}, error)
         return True
 
-    def _give_up(self, fields: set[str], reason: object) -> None:
-        if fields := fields & self.fields:
-            self.fields -= fields
-            _log.warning("%s does not write %s, which the schema refuses: %s", self._name, " or ".join(fields), reason)
-
-    def write_once(self, resource: Resource, current: Object, before: Json, after: Json) -> Object:
-        """Store what has changed in the model of `current`, if that is still the latest version. Return the object."""
-        stored = status_of(current)
-        fields, now = self.fields - {status.GENERATION}, rfc3339(time.time())
-        changed = with_changes(stored, before, after)
-        desired = status.with_report(changed, stored, None, fields=fields, generation=current.generation, now=now)
-        if before == after or desired == stored:
-            return current
-        patch = {"metadata": {"resourceVersion": current.resource_version}, "status": merge_patch(stored, desired)}
-        subresource = "status" if "status" in resource.info().subresources else None
-        return resource.patch(current.key, patch, subresource=subresource, field_manager=self._name)
-
-    def _write_without_report(self, resource: Resource, draft: Draft, change: Change, error: InvalidError) -> None:
-        # The error may also name a required field that the function has not set yet. `_give_up` ignores those.
+    def _write_without_report(self, change: Change, error: InvalidError) -> None:
+        # The error may also name a required field that the function has not set yet. `give_up` ignores those.
         refused = _refused(error)
         if change.old != change.new:
-            self._write(resource, draft, change, None, ())
+            self._write(change, None, ())
         # The function changed nothing, so only our own conditions were rejected. Keep dating those of the function.
         elif status.CONDITIONS in refused:
             refused = refused - {status.CONDITIONS} | {status.VERDICTS}
-        self._give_up(refused, error)
+        self.fields.give_up(refused, error)
 
-    def _write(
-        self, resource: Resource, draft: Draft, change: Change, report: Reporter | None, fields: Collection[str]
-    ) -> None:
-        subresource = "status" if "status" in resource.info().subresources else None
-        if subresource is None and not self._custom:
+    def _write(self, change: Change, report: Reporter | None, fields: Collection[str]) -> None:
+        owner, subresource = self.owner, status_subresource(self.owner.resource(self.client))
+        if subresource is None and not self.is_custom:
             if change.old != change.new:
-                raise TerminalError(f"cannot write the status: {draft.obj.kind} has none")
+                raise TerminalError(f"cannot write the status: {owner.obj.kind} has none")
             return
         for attempt in range(_CHECKED_WRITES + 1):
-            current = draft.current
+            current = owner.obj
             stored = status_of(current)
-            latest = report and report()
-            desired = _desired(draft, stored, change, latest, fields, has_subresource=subresource is not None)
+            changed = change.new if stored == self.baseline.stored else rebase(change.old, change.new, stored)
+            desired = _with_report(
+                changed,
+                stored,
+                report and report(),
+                fields,
+                self.baseline.seen,
+                current,
+                has_subresource=bool(subresource),
+            )
             if desired == stored:
                 return
             version = {"resourceVersion": current.resource_version} if attempt < _CHECKED_WRITES else {}
             patch = {"metadata": {"uid": current.uid, **version}} | merge_patch({"status": stored}, {"status": desired})
-            send = partial(resource.patch, current.key, patch, subresource=subresource, field_manager=self._name)
             try:
-                draft.current = self._versions.write(current, send) if version else send()
-                self._drop_pruned_fields(desired, draft.current)
+                owner.patch(patch, client=self.client, subresource=subresource, field_manager=owner.engine.name)
+                self.fields.drop_pruned(desired, owner.obj)
                 _log_readiness(current, stored, desired)
                 if status.is_ours(status.ready_of(desired)):
-                    self._withdraw_unrecognizable(resource, draft)
+                    self._withdraw_unrecognizable()
                 return
             except (ConflictError, NotFoundError):
-                live = get_live(resource, current.key)
-                if live is None or live.uid != current.uid:
+                if not owner.refresh(self.client):
                     return
                 if not version:
                     raise
-            draft.current = live
 
-    def _withdraw_unrecognizable(self, resource: Resource, draft: Draft) -> None:
+    def _withdraw_unrecognizable(self) -> None:
         """We recognize our Ready by its reason. If the CRD prunes that, we could never update it again: remove it."""
-        stored = status_of(draft.current)
+        stored = status_of(self.owner.obj)
         if (ready := status.ready_of(stored)) is not None and "reason" not in ready:
-            self._give_up({status.VERDICTS}, "conditions have no field reason")
+            self.fields.give_up({status.VERDICTS}, "conditions have no field reason")
             others = [condition for condition in stored[status.CONDITIONS] if condition is not ready]
-            self._write(resource, draft, Change(stored, stored | {status.CONDITIONS: others}), None, ())
-
-    def _drop_pruned_fields(self, desired: Json, written: Object) -> None:
-        stored = written.get("status") or {}
-        # The server silently drops fields that the CRD does not declare. Stop sending them, or the status would always
-        # look changed and every reconcile would write it.
-        self.fields -= desired.keys() - stored.keys()
-        if status.CONDITION_GENERATION in self.fields and status.CONDITIONS in self.fields:
-            sent, kept = (_has_generation(each.get(status.CONDITIONS)) for each in (desired, stored))
-            if sent and not kept:
-                self.fields -= {status.CONDITION_GENERATION}
+            self._write(Change(stored, stored | {status.CONDITIONS: others}), None, ())
 
 
-def _desired(
-    draft: Draft, stored: Json, change: Change, report: Report | None, fields: Collection[str], *, has_subresource: bool
+def status_subresource(resource: Resource) -> str | None:
+    """Return the subresource through which the status of a kind is written; None if the kind has none."""
+    return "status" if "status" in resource.info().subresources else None
+
+
+def _with_report(
+    changed: Json,
+    stored: Json,
+    report: Report | None,
+    fields: Collection[str],
+    seen: Object,
+    current: Object,
+    *,
+    has_subresource: bool,
 ) -> Json:
-    changed = change.new if stored == draft.base else rebase(change.old, change.new, stored)
+    """Return the status `changed` with the report. The function has `seen` one version; `current` is the latest."""
     # Without a report the reconcile has not finished, so observedGeneration must not advance yet.
     fields = {*fields} - ({status.GENERATION} if report is None else set())
     dated = partial(status.with_report, changed, stored, report, now=rfc3339(time.time()))
     if has_subresource:
-        return dated(fields=fields, generation=draft.obj.generation)
+        return dated(fields=fields, generation=seen.generation)
     # Without the status subresource, every status write increments the generation. A generation in our conditions would
     # force writes that outdate the conditions of other writers, so leave it out.
     fields -= {status.CONDITION_GENERATION}
     # The spec has changed during the reconcile. Report the generation that the function has seen.
-    if content_of(draft.current) != content_of(draft.obj):
-        return dated(fields=fields, generation=draft.obj.generation)
+    if content_of(current) != content_of(seen):
+        return dated(fields=fields, generation=seen.generation)
     # If we have to write, that write creates the next generation, so report that one.
-    desired = dated(fields=fields, generation=draft.current.generation)
-    return desired if desired == stored else dated(fields=fields, generation=draft.current.generation + 1)
+    desired = dated(fields=fields, generation=current.generation)
+    return desired if desired == stored else dated(fields=fields, generation=current.generation + 1)
 
 
 def _log_readiness(obj: Object, old: Json, new: Json) -> None:

@@ -10,13 +10,15 @@ from informers.objects.models import kind_of
 from pysedna.controller import Cancelled, Manager, OwnershipConflict, Owns, Watch
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.desired import desired
+from pysedna.controller.children.engine import Engine
 from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.owned import OwnedKinds
+from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.children.plan import body_of
 from pysedna.controller.children.retention import Stored, deletion_order, to_finalize
-from pysedna.controller.children.writer import Engine
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.caches import Cache
+from pysedna.controller.loop.own_versions import OwnVersions
 from pysedna.controller.loop.watches import own_key
 from pysedna.testing import FakeClient, reconcile_once
 from tests.support.waiting import TIMEOUT
@@ -37,7 +39,8 @@ def snapshot(client: FakeClient, owner: Object) -> ChildSet:
 
         kinds = OwnedKinds("test", [Owns(MAP)], cache_of(Watch(MAP, own_key)), adopt=False, cache_of=cache_of)
         factory.wait_for_sync(timeout=TIMEOUT)
-    return ChildSet(Engine("test", False, kinds), owner, Memory(owner.uid, FakeClock()), Attempt(client))
+    engine = Engine("test", False, kinds, OwnVersions(lambda key: None))
+    return ChildSet(OwnerHandle(owner, engine, Attempt(client)), Memory(owner.uid, FakeClock()))
 
 
 @pytest.fixture
@@ -168,7 +171,7 @@ def conversion(bundle: str) -> dict[str, Any]:
 def test_a_placeholder_is_left_to_the_controller_that_fills_it_in(
     children: ChildSet, manifest: dict[str, Any], field: str, is_applied: bool
 ) -> None:
-    child = desired(manifest, children.owner, Owns(MAP), namespaced=False)
+    child = desired(manifest, children.owner.latest, Owns(MAP), namespaced=False)
     assert (repr(field) in repr(child.manifest)) is is_applied
 
 
@@ -178,7 +181,7 @@ def test_custom_objects_of_a_reserved_group_are_deleted_before_their_controller(
         body = body_of(owner, manifest, None)
         return Stored(Object.from_dict(body | {"metadata": body["metadata"] | {"uid": kind}}), Owns(MAP))
 
-    owner, group = children.owner, "gateway.networking.k8s.io"
+    owner, group = children.owner.latest, "gateway.networking.k8s.io"
     spec = {"group": group, "names": {"kind": "Gateway"}}
     release = [
         stored("apiextensions.k8s.io/v1", "CustomResourceDefinition", spec=spec),

@@ -1,0 +1,25 @@
+"""`Engine`: the part of a reconciler that the package `children` needs. It lives as long as the reconciler."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from pysedna.controller.children import marks
+from pysedna.controller.children.marks import Adopt
+from pysedna.controller.children.owned import OwnedKinds
+from pysedna.controller.loop.own_versions import OwnVersions
+
+
+@dataclass(frozen=True, slots=True)
+class Engine:
+    """What the reconciles of one reconciler share. `name` and `adopt` are the options of `Manager.reconciler`."""
+
+    name: str
+    adopt: Adopt
+    kinds: OwnedKinds
+    own_versions: OwnVersions
+
+    @property
+    def finalizer(self) -> str:
+        """The finalizer of the reconciler."""
+        return marks.finalizer_of(self.name)

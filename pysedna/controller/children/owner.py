@@ -1,0 +1,146 @@
+"""`OwnerHandle`: the object that is reconciled, during one reconcile.
+
+A reconcile writes its object for several reasons: the finalizer, the annotations that record facts about children, and
+the status. All these writes go through the handle, which keeps each response. So every step of the reconcile sees the
+latest known version, and no write conflicts with an earlier write of the same reconcile.
+"""
+
+from __future__ import annotations
+
+import logging
+import threading
+from collections.abc import Callable, Collection
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from informers import (
+    Client,
+    ConflictError,
+    Json,
+    NotFoundError,
+    Object,
+    Resource,
+)
+from pysedna.controller.children.engine import Engine
+from pysedna.controller.children.marks import Owner
+from pysedna.controller.errors import Cancelled
+from pysedna.controller.loop.attempt import Attempt
+from pysedna.controller.loop.caches import get_live
+
+_log = logging.getLogger(__name__)
+_CONFLICTS = 3  # after this many conflicts, `update` raises the next one
+
+
+class OwnerHandle:
+    """Has the latest known version of the owner, and sends all writes of the owner. Thread-safe."""
+
+    def __init__(self, obj: Object, engine: Engine, attempt: Attempt) -> None:
+        self.engine, self.attempt = engine, attempt
+        self.latest = Owner(obj, engine.name, engine.adopt)
+        """An immutable value for the pure planners. Each write and each conflict replaces it."""
+        self.delays: list[float] = []
+        """When to reconcile again, in seconds, for work that no event will trigger, such as a throttled write."""
+        self._was_deleted_at_start = self.latest.is_deleted
+        self._lock = threading.RLock()
+
+    @property
+    def obj(self) -> Object:
+        """The latest known version."""
+        return self.latest.obj
+
+    def resource(self, client: Client | None = None) -> Resource:
+        """Return the resource of the owner's kind, by default from the client of the reconcile."""
+        return (client or self.attempt.client).resource(self.obj.api_version, self.obj.kind)
+
+    def read_live(self, client: Client | None = None) -> Object | None:
+        """Return the owner as the server has it now, or None if it is gone. This does not change `latest`."""
+        live = get_live(self.resource(client), self.obj.key)
+        return live if live is not None and live.uid == self.obj.uid else None
+
+    def refresh(self, client: Client | None = None) -> bool:
+        """Replace `latest` with the version on the server, after a conflict. Return False if the owner is gone."""
+        with self._lock:
+            if (live := self.read_live(client)) is not None:
+                self.latest = replace(self.latest, obj=live)
+            return live is not None
+
+    def patch(self, body: Json, *, client: Client | None = None, quietly: bool = True, **options: Any) -> None:
+        """Send one merge patch, and keep the response.
+
+        :param quietly: the event for this write causes no reconcile, which would cut a ``requeue_after`` short. This
+            works only if `body` has the latest resourceVersion; otherwise the event may include changes by others
+        :param options: those of `Resource.patch`
+        """
+        with self._lock:
+            current = self.obj
+            send = partial(self.resource(client).patch, current.key, body, **options)
+            quietly = quietly and body["metadata"].get("resourceVersion") == current.resource_version
+            written = self.engine.own_versions.write(current, send) if quietly else send()
+            self.latest = replace(self.latest, obj=written)
+
+    def update(self, plan: Callable[[Object], Json | None], **options: Any) -> bool:
+        """Send the merge patch that `plan` returns for the latest version. After a conflict, call `plan` again.
+
+        Return whether anything was written, which is not the case if `plan` returns None.
+
+        :param options: those of `patch`
+        :raises Cancelled: the owner is gone
+        """
+        with self._lock:
+            for conflicts_left in reversed(range(_CONFLICTS + 1)):
+                if (body := plan(self.obj)) is None:
+                    return False
+                version = {"resourceVersion": self.obj.resource_version}
+                try:
+                    self.patch(body | {"metadata": body.get("metadata", {}) | version}, **options)
+                    break
+                except (ConflictError, NotFoundError):
+                    if not conflicts_left:
+                        raise
+                if not self.refresh():
+                    raise Cancelled("the object has been deleted")
+            return True
+
+    def annotate(self, name: str, value: str) -> None:
+        """Set an annotation, or remove it if `value` is empty."""
+        patch = {"metadata": {"annotations": {name: value or None}}}
+        self.update(lambda obj: None if obj.annotations.get(name, "") == value else patch)
+
+    def add_finalizer(self, *, replacing: Collection[str] = ()) -> None:
+        """Add the finalizer of the reconciler, and remove the finalizers in `replacing`.
+
+        :raises Cancelled: the owner's deletion has begun during this reconcile, so the server accepts no new finalizer
+        """
+
+        def plan(obj: Object) -> Json | None:
+            if obj.deletion_timestamp is not None and not self._was_deleted_at_start:
+                raise Cancelled("the object has been deleted")
+            others = [name for name in obj.finalizers if name != finalizer and name not in replacing]
+            return _finalizers_patch(obj, [*others, finalizer])
+
+        finalizer = self.engine.finalizer
+        self.update(plan)
+
+    def remove_finalizers(self, names: Collection[str]) -> None:
+        """Remove these finalizers. Do nothing if the owner is already gone."""
+        try:
+            self.update(lambda obj: _finalizers_patch(obj, [name for name in obj.finalizers if name not in names]))
+        except Cancelled:
+            if self.read_live() is not None:  # the reconcile was cancelled for another reason
+                raise
+
+    def warn(self, reason: str, message: str) -> None:
+        """Log a warning about the owner, and record it as an event."""
+        # The recorder would not log it if the owner's earlier failures have used up the rate limit of its events.
+        self.log(logging.WARNING, "%s: %s", reason, message)
+        self.attempt.recorder.event(self.obj, "Warning", reason, message, log=False)
+
+    def log(self, level: int, message: str, *arguments: Any) -> None:
+        """Log a line that starts with the kind and the key of the owner."""
+        extra = getattr(self.attempt.log, "extra", None)
+        _log.log(level, f"%s: {message}", self.latest, *arguments, extra=extra)
+
+
+def _finalizers_patch(obj: Object, names: list[str]) -> Json | None:
+    return None if sorted(names) == sorted(obj.finalizers) else {"metadata": {"finalizers": names}}

@@ -1,0 +1,57 @@
+"""Calls one of the user's functions with its copy of the object and its `Context`."""
+
+from __future__ import annotations
+
+import inspect
+import logging
+
+from informers.support import expect
+from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.context import ReconcileContext, Reconciling
+from pysedna.controller.loop.result import Result
+from pysedna.controller.reconciler.spec import Function
+from pysedna.controller.reconciler.status_session import StatusSession
+
+
+def call_function(function: Function, children: ChildSet, session: StatusSession) -> Result | None:
+    """Call `function`, wait for its coroutine if it is async, and check what it has done."""
+    owner, attempt = children.owner, children.owner.attempt
+    subject = session.copy_for_function()
+    reconciling = Reconciling(children, session.save, session.update)
+    result: object = function(subject.model, ReconcileContext(attempt, reconciling))
+    if inspect.isawaitable(result):
+        result = attempt.run_coroutine(result, attempt)
+    reconciling.check_awaited()
+    expect(isinstance(result, Result | None), "the return value", "a Result or None", type(result))
+    if ignored := [name for name in subject.other_changes() if name not in session.shared.warned]:
+        session.shared.warned.update(ignored)
+        advice = "only changes of the status are stored. Write others with context.client"
+        owner.log(logging.WARNING, "ignored the change of %s: %s", " and ".join(ignored), advice)
+    return result if isinstance(result, Result) else None
+
+
+class PruneAfterwards:
+    """A context manager around the call of a function. At its end, it deletes the children that are no longer desired.
+
+    If the function has raised only because a child could not be written, all desired children are still known. So we
+    prune then too, because an old child may hold a port or a quota that the new child needs.
+    """
+
+    def __init__(self, children: ChildSet) -> None:
+        self._children = children
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        if error is None or error is self._children.error:
+            self._children.prune()
+
+
+def with_delays(result: Result | None, children: ChildSet) -> Result | None:
+    """Return the function's `result`, or an earlier requeue if the library has postponed some work."""
+    if not (delays := children.owner.delays):
+        return result
+    if result is not None and result.requeue_after is not None and result.requeue_after <= min(delays):
+        return result
+    return Result(requeue_after=min(delays))

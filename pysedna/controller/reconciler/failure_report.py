@@ -1,0 +1,84 @@
+"""`ReportFailure`: tells the user about an exception of a reconcile, in an event and in the condition Ready."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+
+from informers import (
+    ConflictError,
+    InformersError,
+)
+from informers.support import describe_exception
+from leaderelection import NotLeading
+from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.owner import OwnerHandle
+from pysedna.controller.errors import ControllerError, TerminalError
+from pysedna.controller.loop import result as results
+from pysedna.controller.loop.attempt import Attempt
+from pysedna.controller.reconciler import status
+from pysedna.controller.reconciler.status import Verdict
+from pysedna.controller.reconciler.status_session import StatusSession
+from pysedna.controller.reconciler.status_writer import (
+    Change,
+    is_temporary,
+)
+from pysedna.controller.reconciler.subject import UndecodableObject
+
+
+class ReportFailure:
+    """A context manager that reports what its block raises, and then lets the exception go on to the controller."""
+
+    def __init__(self, owner: OwnerHandle, children: ChildSet, session: StatusSession) -> None:
+        self._attempt, self._children, self._session, self._record = owner.attempt, children, session, session.record
+
+    def __enter__(self) -> None:
+        self._record.pause = None
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        if isinstance(error, Exception):
+            self._report(error)
+
+    def _report(self, error: Exception) -> None:
+        obj = self._session.baseline.seen
+        stale = isinstance(error, ConflictError) and not error.has_cause("FieldManagerConflict")
+        is_abandoned = stale or results.decide(error).ending is results.Ending.ABANDONED
+        # A conflict or a cancellation is not a failure of the object, so it gets no event and no Ready=False. Still
+        # save what the function has recorded so far.
+        # A timeout at the end of an opt-out is the same: if our finalizer is gone, nothing would clear the failure.
+        if is_abandoned or (self._children.pruner.has_pruned_all and is_temporary(error)):
+            self._try(self._session.write_without_report)
+            return
+        self._attempt.seen_secrets.add((obj.api_version, obj.kind), obj)
+        reason = status.FINALIZE_FAILED if self._session.shared.spec.is_finalizing(obj) else status.RECONCILE_FAILED
+        message = redacted(
+            self._attempt, str(error) if isinstance(error, ControllerError) else describe_exception(error)
+        )
+        failure = Verdict(status.DECODE_FAILED if isinstance(error, UndecodableObject) else reason, message)
+        self._attempt.recorder.event(obj, "Warning", *failure)
+        if not is_temporary(error):
+            self._record.verdict = failure
+        write_error = self._try(lambda: self._session.write(failure))
+        if write_error is not None and not is_temporary(write_error):
+            # The server may have rejected the function's status. Try to report the failure without it.
+            base = self._session.baseline.stored
+            write_error = self._try(lambda: self._session.write(failure, Change(base, base)))
+        if write_error is not None and isinstance(error, TerminalError):
+            # A TerminalError is not retried, so its status would never be written. Raise the write's error instead.
+            raise write_error
+
+    def _try(self, write: Callable[[], None]) -> Exception | None:
+        try:
+            write()
+        except (InformersError, ControllerError, NotLeading, TypeError) as write_error:
+            # Warn once per type of error, instead of at every retry.
+            level = logging.DEBUG if self._record.status_error is type(write_error) else logging.WARNING
+            self._record.status_error = type(write_error)
+            self._attempt.log.log(level, "cannot write the status: %s", redacted(self._attempt, str(write_error)))
+            return write_error
+        return None
+
+
+def redacted(attempt: Attempt, text: str) -> str:
+    """Return `text` without the values of Secrets, and short enough for the message of a condition."""
+    return attempt.seen_secrets.redact(text)[: status.MESSAGE_LIMIT]

@@ -1,0 +1,34 @@
+"""What a reconcile does for an object that is paused."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.owner import OwnerHandle
+from pysedna.controller.children.propagation import Policy
+from pysedna.controller.loop.result import Result
+from pysedna.controller.reconciler import status
+from pysedna.controller.reconciler.call import call_function
+from pysedna.controller.reconciler.status_session import StatusSession
+
+
+def report_pause(owner: OwnerHandle, children: ChildSet, session: StatusSession, seen: Policy | None) -> Result | None:
+    """Report that the object is paused, and leave it and its children alone.
+
+    :param seen: what the events of the object have proved about its deletion
+    """
+    session.store_unsaved()
+    verdict, result = status.ON_HOLD, None
+    if owner.latest.is_deleted:
+        verdict = status.DELETION_ON_HOLD
+        # The pause may outlast this process, and with it the evidence of how the object was deleted. Record that.
+        children.pruner.find_policy(seen)
+    elif (function := session.shared.spec.while_paused) is not None:
+        result = call_function(function, children, session)
+    if verdict != session.record.pause:
+        severity: Literal["Normal", "Warning"] = "Normal" if verdict == status.ON_HOLD else "Warning"
+        owner.attempt.recorder.event(owner.obj, severity, *verdict)
+        session.record.pause = verdict
+    session.write_pause(verdict)
+    return result

@@ -1,0 +1,112 @@
+"""`Reconciliation`: the steps of one reconcile of an object that is not being deleted."""
+
+from __future__ import annotations
+
+from informers import (
+    AlreadyExistsError,
+    ConflictError,
+    ForbiddenError,
+)
+from pysedna.controller.children import causes
+from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.marks import ChildId
+from pysedna.controller.children.owner import OwnerHandle
+from pysedna.controller.children.readiness import Readiness
+from pysedna.controller.children.result import first_unready
+from pysedna.controller.errors import Cancelled, ControllerError, TemporaryError
+from pysedna.controller.loop.result import Result
+from pysedna.controller.reconciler import status
+from pysedna.controller.reconciler.call import PruneAfterwards, call_function, with_delays
+from pysedna.controller.reconciler.failure_report import ReportFailure, redacted
+from pysedna.controller.reconciler.status import Verdict
+from pysedna.controller.reconciler.status_session import StatusSession
+from pysedna.controller.reconciler.subject import Subject
+
+
+class Reconciliation:
+    """One call of the user's `reconcile` function, with all that the library does before and after it."""
+
+    def __init__(self, owner: OwnerHandle, children: ChildSet, session: StatusSession) -> None:
+        self._owner, self._children, self._session = owner, children, session
+        self._spec, self._record = session.shared.spec, session.record
+
+    def run(self) -> Result | None:
+        """Reconcile the object, and return when to reconcile it again."""
+        children, session = self._children, self._session
+        session.store_unsaved()
+        with ReportFailure(self._owner, children, session):
+            self._add_finalizer()
+            self._check_still_managed()
+            with PruneAfterwards(children):
+                result = call_function(self._spec.reconcile, children, session)
+            self._record.verdict = self._verdict_on_children()
+            session.write(self._record.verdict)
+        self._raise_failed_writes()
+        return with_delays(result, children)
+
+    def preview(self) -> None:
+        """Call the function and prune, without our finalizer and the status. The attempt must be a dry run."""
+        if not self._spec.is_managed(self._owner.obj):
+            raise ControllerError("it has opted out, and a dry run does not finalize")
+        with PruneAfterwards(self._children):
+            call_function(self._spec.reconcile, self._children, self._session)
+
+    def _add_finalizer(self) -> None:
+        """Add our finalizer if there is something to finalize. It takes the place of the former finalizers."""
+        obj, former = self._owner.obj, self._spec.former_finalizers
+        is_missing = self._spec.needs_finalizer and self._owner.engine.finalizer not in obj.finalizers
+        if is_missing or any(name in obj.finalizers for name in former):
+            # Raise if the object cannot be decoded. We could not call `finalize` for it either, so our finalizer would
+            # block its deletion forever.
+            Subject(obj, self._spec.kind)
+            self._owner.add_finalizer(replacing=former)
+
+    def _check_still_managed(self) -> None:
+        """Raise if an earlier write has shown that the object was deleted or has opted out since it was cached."""
+        if self._owner.latest.is_deleted:
+            raise Cancelled("the object has been deleted")
+        if not self._spec.is_managed(self._owner.obj):
+            raise Cancelled("the object has opted out")
+
+    def _raise_failed_writes(self) -> None:
+        """Raise for the failed writes that the function has handled, so that the log and the metrics show them."""
+        if errors := [error for error in self._children.writer.errors if not _is_expected(error)]:
+            raise TemporaryError(redacted(self._owner.attempt, "; ".join(map(str, errors))))
+
+    def _verdict_on_children(self) -> Verdict | None:
+        """Return what the condition Ready should say, or None if the library must leave the condition alone."""
+        children, stall, self._record.stall = self._children, self._record.stall, None
+        if not self._spec.reports_status or self._session.function_sets_ready():
+            return None
+        if unready := first_unready([*children.outcomes.values()]):
+            child, state = unready  # the name of a child is no secret, even if a Secret has it as a host name
+            message = "; ".join(filter(None, (state.message, self._cause(child, state, stall))))
+            return status.not_ready(child, Readiness(state.state, redacted(self._owner.attempt, message)))
+        if children.is_complete:
+            return status.ALL_READY
+        if not self._spec.owns:
+            return None  # it has no children, so its function has done all its work
+        # The function returned before applying all children. observedGeneration still advances, and tools such as
+        # kstatus would read an old Ready=True as success for the new spec. So report NotApplied, unless the function
+        # has its own Ready, or an earlier failure still stands.
+        baseline = self._session.baseline
+        if status.has_current_ready_of_function(baseline.stored, baseline.seen.generation):
+            return None
+        last = self._record.verdict
+        return last if last is not None and last.is_lasting else status.NOT_APPLIED
+
+    def _cause(self, child: ChildId, state: Readiness, last: causes.Stall | None) -> str:
+        """Return what the pods of an unready child add to its message."""
+        outcome, verdict = self._children.outcomes[child], self._record.verdict
+        if outcome.stored is None or outcome.waiting or outcome.error or not self._session.shared.finds_causes:
+            return ""
+        message = verdict.message if verdict is not None and verdict.message.startswith(f"{child} ") else ""
+        reported = message.partition(causes.PREFIX)[2]
+        stall = self._record.stall = causes.follow(last, outcome.stored, state, reported, self._owner.attempt)
+        return causes.PREFIX + stall.cause if stall is not None and stall.cause else ""
+
+
+def _is_expected(error: Exception) -> bool:
+    """Whether a write has failed only because another client was faster, or because its namespace is being deleted."""
+    is_ending = isinstance(error, ForbiddenError) and error.has_cause("NamespaceTerminating")
+    return is_ending or isinstance(error, ConflictError | AlreadyExistsError)

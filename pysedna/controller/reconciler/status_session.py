@@ -1,0 +1,165 @@
+"""`StatusSession`: the status of one object during one reconcile.
+
+The function changes the status of its own copy of the object. The session remembers what that copy started from, and so
+can tell the function's changes from those of other clients. `status_writer` merges the two and sends the result.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Any
+
+from informers import (
+    Client,
+    Json,
+    Object,
+    RequestError,
+)
+from informers.objects import rfc3339
+from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.marks import ChildId
+from pysedna.controller.children.owner import OwnerHandle
+from pysedna.controller.errors import Cancelled
+from pysedna.controller.helpers.changes import content_of, merge_patch, with_changes
+from pysedna.controller.reconciler import status
+from pysedna.controller.reconciler.record import Record
+from pysedna.controller.reconciler.shared import Shared
+from pysedna.controller.reconciler.status import Report, Verdict
+from pysedna.controller.reconciler.status_writer import (
+    Baseline,
+    Change,
+    Reporter,
+    StatusWriter,
+    is_temporary,
+    status_of,
+    status_subresource,
+)
+from pysedna.controller.reconciler.subject import Subject, is_custom
+
+_STATUS_SECONDS = 5.0  # to write the status of a reconcile that has used up its time
+
+
+class StatusSession:
+    """Hands out the function's copy of the object, and stores its status together with the library's report."""
+
+    def __init__(self, owner: OwnerHandle, children: ChildSet, record: Record, shared: Shared) -> None:
+        self.shared, self.record = shared, record
+        self.baseline = _baseline_of(owner.obj)
+        self._owner, self._children, self._attempt = owner, children, owner.attempt
+        self._subject: Subject | None = None
+
+    def store_unsaved(self) -> None:
+        """Store the changes that the previous reconcile could not save, so that the function repeats no step."""
+        if (change := self.record.unsaved) is not None:
+            self.baseline = Baseline(self._owner.obj, change.old, change.old)
+            self._store(change, None, self._attempt.client)
+            self.baseline = _baseline_of(self._owner.obj)
+
+    def copy_for_function(self) -> Subject:
+        """Return a copy of the latest version of the object, and track its status. Raises UndecodableObject."""
+        obj = self._owner.obj
+        self._subject = Subject(obj, self.shared.spec.kind)
+        self.baseline = Baseline(obj, status_of(obj), self._subject.original_status)
+        return self._subject
+
+    def change(self) -> Change:
+        """Return what the function has changed in the status and not yet saved."""
+        return self.baseline.change(self.baseline.decoded if self._subject is None else self._subject.status())
+
+    def is_changed(self) -> bool:
+        """Whether the function has changes to the status that are not yet saved."""
+        change = self.change()
+        return change.old != change.new
+
+    def function_sets_ready(self) -> bool:
+        """Whether the function has set the condition Ready itself, so that the library must leave it alone."""
+        has_done_all = self._children.is_complete or not self.shared.spec.owns
+        return self._subject is not None and self._subject.sets_ready(or_keeps=has_done_all)
+
+    def save(self) -> None:
+        """See `Context.save_status`."""
+        after = self._subject.status() if self._subject else {}
+        change = self.baseline.change(after)
+        self._store(change, None, self._attempt.client)
+        self.baseline = Baseline(self.baseline.seen, change.new, after)
+
+    def update(self, update: Callable[[Any], None]) -> bool:
+        """See `Context.update_status`."""
+        owner, written = self._owner, False
+
+        def write() -> None:
+            nonlocal written
+            options = {"subresource": status_subresource(owner.resource()), "field_manager": owner.engine.name}
+            written = owner.update(partial(self._plan_update, update), quietly=False, **options)
+
+        self._children.writer.with_backoff({("update", ChildId.of(owner.obj)): write}, check=True)
+        return written
+
+    def write(self, verdict: Verdict | None, change: Change | None = None) -> None:
+        """Store the function's changes, or `change` in their place, together with the library's report."""
+        spec, owner, left = self.shared.spec, self._owner, self._children.pruner.left
+
+        def report() -> Report:
+            if not spec.reports_status:
+                return Report(spec.name)
+            combined = self.shared.verdicts.combine(owner.obj, spec.name, verdict)
+            has_failed = verdict is not None and verdict.is_failure
+            sets_ready = not has_failed and self.function_sets_ready()
+            # Finalizing may have failed because a cache of children cannot be read. Do not fail on that again.
+            paused = None if has_failed and owner.latest.is_deleted else self._children.paused()
+            return Report(spec.name, None if sets_ready else combined, left, paused)
+
+        if left is not None:
+            self._warn_of_remaining_children(left)
+        self._store(change or self.change(), report, self._attempt.client_for(_STATUS_SECONDS))
+        if change is None:
+            self.record.status_error = None
+
+    def write_pause(self, verdict: Verdict) -> None:
+        """Report a pause. All reconcilers of the object come to the same verdict, so there is nothing to combine."""
+        report = Report(self.shared.spec.name, verdict if self.shared.spec.reports_status else None)
+        self._store(self.change(), lambda: report, self._attempt.client)
+
+    def write_without_report(self) -> None:
+        """Store the function's changes, if there are any, although the reconcile has not finished."""
+        if self.is_changed():
+            self._store(self.change(), None, self._attempt.client_for(_STATUS_SECONDS))
+
+    def _store(self, change: Change, report: Reporter | None, client: Client) -> None:
+        """Write the status. If the server fails, the next reconcile stores `change` first, so no step runs twice."""
+        writer = StatusWriter(self._owner, self.baseline, self.shared.fields, client, is_custom(self.shared.spec.kind))
+        self.record.unsaved = None
+        try:
+            writer.write(change, report)
+        except RequestError as error:
+            if is_temporary(error) and change.old != change.new:
+                self.record.unsaved = change
+            raise
+
+    def _plan_update(self, update: Callable[[Any], None], current: Object) -> Json | None:
+        """Call `update` with a copy of `current`, and return the patch that stores its changes to the status."""
+        seen = self.baseline.seen
+        # Without the status subresource, a write of the status also increments the generation.
+        has_new_spec = current.generation != seen.generation and content_of(current) != content_of(seen)
+        if has_new_spec or current.deletion_timestamp != seen.deletion_timestamp:
+            raise Cancelled("the object has changed")
+        subject = Subject(current, self.shared.spec.kind)
+        update(subject.model)
+        stored, before, after = status_of(current), subject.original_status, subject.status()
+        fields, now = self.shared.fields.names - {status.GENERATION}, rfc3339(time.time())
+        changed = with_changes(stored, before, after)
+        desired = status.with_report(changed, stored, None, fields=fields, generation=current.generation, now=now)
+        return None if before == after or desired == stored else {"status": merge_patch(stored, desired)}
+
+    def _warn_of_remaining_children(self, left: Sequence[ChildId]) -> None:
+        # Warn once. After a restart the record is empty, but the stored condition shows that we already have.
+        if left and left != self.record.left and status.describe_left(left) not in str(status_of(self.baseline.seen)):
+            self._owner.warn(status.CHILDREN_LEFT, status.describe_left(left))
+        self.record.left = left
+
+
+def _baseline_of(obj: Object) -> Baseline:
+    stored = status_of(obj)
+    return Baseline(obj, stored, stored)
