@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from informers import ConflictError
-from pysedna.controller import Context
+from pysedna.controller import Cancelled, Context
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import DEPLOYMENT, MAP, App, Json, child, definition, workload
 from tests.support.cluster import Cluster
@@ -38,7 +38,8 @@ def test_only_what_the_reconcile_has_changed_is_written(cluster: Cluster, namesp
                 stored["spec"] |= changes
             context.apply_children([stored])
 
-        eventually(lambda: app.reconcile(reconcile, kind) or True, retry_on=(ConflictError,))  # with its controller
+        # The Deployment controller may write between the read and the edit.
+        eventually(lambda: app.reconcile(reconcile, kind) or True, retry_on=(ConflictError, Cancelled))
         return dict(app.get(DEPLOYMENT).to_dict()["spec"])
 
     cluster.install_crds([definition()])
