@@ -255,12 +255,18 @@ class Context:
         :param check: with False, a failed write does not raise, but is listed in `Children.failed_writes`. It is sent
             again after 1 s, 2 s and so on up to a minute, or at once for a new spec. Other events do not shorten that
         :raises OwnershipConflict: an object of that name exists and does not belong to the owner
+        :raises Cancelled: a stored child that was edited and passed back has changed since it was read
         :raises TemporaryError: an immutable field would change
         :raises ValueError: a child occurs twice, its kind or namespace is not watched, or its metadata has an unknown
             field; or all children have been named already
         :raises ControllerError: the controller was not added with `Manager.reconciler`
         """
-        return self._require("apply_children").children.apply(stages, prune=prune, check=check)
+        child_set = self._require("apply_children").children
+        children = child_set.apply(stages, prune=prune)
+        child_set.failures.are_handled = not check
+        if check:
+            child_set.escalate()
+        return children
 
     @checked
     def apply_children_async(

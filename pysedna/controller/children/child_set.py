@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 from itertools import chain
 
-from informers import ApiError, Json, KindNotFoundError, Object, to_json
+from informers import Json, KindNotFoundError, Object, to_json
 from informers.objects import from_object
 from informers.support import expect
 from pysedna.controller.children import handover, jobs, marks, plan, retention, secrets
@@ -39,20 +39,19 @@ class ChildSet:
     def __init__(self, owner: OwnerHandle, memory: Memory) -> None:
         self.owner = owner
         self.writer = ChildWriter(owner, memory)
+        self.failures = self.writer.failures
         self.pruner = Pruner(self.writer)
         self._handover = handover.Handover(self.writer)
         self.outcomes: dict[ChildId, Outcome] = {}
         self.is_complete = False
         """Whether all desired children are known."""
-        self.error: Exception | None = None
-        """What `apply` has raised for a child that could not be written."""
         self._engine, self._attempt = owner.engine, owner.attempt
         self._read: dict[tuple[str, str], Object] = {}  # what the reconcile may pass back, by uid and version
         self._definitions: dict[tuple[str, str], Desired] = {}  # the CRDs among the children, by what they define
         self._unserved: list[ChildId] = []  # the children whose kind is about to be served
         self._listed: dict[tuple[str, str], set[str]] = {}  # by group and kind, the uids that `current` has returned
         self._failed_writes: list[FailedWrite] = []
-        self._check_deletions = True  # the last call of `apply` decides
+        self._earlier_failures = 0  # how many of those are from earlier calls of `apply`
         self._has_final_call = self._has_failed = self._has_waiting_stage = False
 
     def current(self, kind: tuple[str, str]) -> list[Object]:
@@ -70,8 +69,8 @@ class ChildSet:
         paused = [child for child in self._engine.kinds.stored(self.owner.latest) if is_paused(child.obj)]
         return sorted(child.id for child in paused if marks.relation(child.obj, self.owner.latest) in marks.LISTED)
 
-    def apply(self, stages: Sequence[Iterable[Child]], *, prune: bool, check: bool = True) -> Children:
-        """See `Context.apply_children`."""
+    def apply(self, stages: Sequence[Iterable[Child]], *, prune: bool) -> Children:
+        """See `Context.apply_children`. A write that fails does not raise, but is listed in the result."""
         # If this call raises halfway and the function catches the error, we know only some of the desired children, and
         # must not prune. So assume failure until all of them have been handled.
         failed_before, self._has_failed = self._has_failed, True
@@ -81,25 +80,28 @@ class ChildSet:
                 "stages, or add prune=False to all calls but the last"
             )
         self._has_final_call = prune
+        self._earlier_failures = len(self._failed_writes)
         given = self._serialize(stages)
-        outcomes = self._apply_all(given, check=check)
+        outcomes = self._apply_all(given)
         self._has_failed, self.is_complete = failed_before, prune and not failed_before
-        self._check_deletions = check
         self._record_secrets()
         self._hand_out([outcome.stored for outcome in outcomes if outcome.stored is not None])
-        if not check:
-            return Children(outcomes, [*self._failed_writes, *self._failed_deletions()], dry_run=self._attempt.dry_run)
-        if errors := [outcome.error for outcome in outcomes if outcome.error is not None]:
-            self.error = errors[0]
-            raise self.error
-        return Children(outcomes, dry_run=self._attempt.dry_run)
+        return Children(outcomes, [*self._failed_writes, *self._failed_deletions()], dry_run=self._attempt.dry_run)
+
+    def escalate(self) -> None:
+        """Raise the first error of the writes that have failed in the last call of `apply`, see `failures`."""
+        self.failures.escalate(self._failed_writes[self._earlier_failures :])
+
+    def has_failed_with(self, error: BaseException) -> bool:
+        """Whether `error` is the reason why a desired child could not be written."""
+        return any(error is outcome.error for outcome in self.outcomes.values())
 
     def prune(self) -> None:
         """Delete the children that are not desired, if all desired ones are known. Call it after the reconcile."""
         if self.is_complete and not self._has_failed:
-            self.pruner.prune(
-                self.outcomes, self._listed, only_obstacles=self._has_waiting_stage, check=self._check_deletions
-            )
+            failed = self.pruner.prune(self.outcomes, self._listed, only_obstacles=self._has_waiting_stage)
+            if not self.failures.are_handled:
+                self.failures.escalate(failed)
             # Forget the completed Jobs that are no longer desired, so that they run if they are desired again.
             if not self._has_waiting_stage:
                 keys = {str(child.key) for child in self.outcomes if child[:2] == jobs.JOB}
@@ -187,13 +189,13 @@ class ChildSet:
 
     # Writing
 
-    def _apply_all(self, given: Sequence[Given], *, check: bool) -> list[Outcome]:
+    def _apply_all(self, given: Sequence[Given]) -> list[Outcome]:
         stages, blocked = self._declare(given), ""
         for stage in stages:
             if blocked:
                 self._postpone(stage, blocked)
                 continue
-            self._apply_stage(stage, check=check)
+            self._apply_stage(stage)
             if self._attempt.dry_run:
                 continue  # nothing is stored, so nothing would ever become ready
             if stage is not stages[-1] and (unready := first_unready([self.outcomes[child.id] for child in stage])):
@@ -201,7 +203,7 @@ class ChildSet:
         self._has_waiting_stage |= bool(blocked)
         return [self.outcomes[child.id] for child in chain(*stages)]
 
-    def _apply_stage(self, stage: Sequence[Desired], *, check: bool) -> None:
+    def _apply_stage(self, stage: Sequence[Desired]) -> None:
         for child in stage:
             self.outcomes[child.id].stored = self._cached(child)
         self._record_completed(stage)
@@ -209,12 +211,8 @@ class ChildSet:
             failed = [each.id for each in self.outcomes.values() if each.error or (each.waiting and not each.stored)]
             unwritten = {address: child for child in failed for address in addresses(child)}
             due = [child for child in wave if self._is_due(child, unwritten)]
-            writes: dict[Request, Task] = {self._request(each): partial(self._converge, each, check) for each in due}
-            if check:
-                self._attempt.run_all([*writes.values()])
-                continue
-            failed_writes = self.writer.with_backoff(writes)
-            for (_, child_id), failed_write in failed_writes.items():
+            writes: dict[Request, Task] = {self._request(each): partial(self._converge, each) for each in due}
+            for (_, child_id), failed_write in self.failures.send(writes).items():
                 self.outcomes[child_id].error = failed_write.error
                 self._failed_writes.append(failed_write)
         for child in stage:
@@ -276,26 +274,23 @@ class ChildSet:
         is_new = stored is None or marks.relation(stored, self.owner.latest) is Relation.FOREIGN
         return "create" if is_new else "update", child.id
 
-    def _converge(self, child: Desired, check: bool) -> None:
+    def _converge(self, child: Desired) -> None:
         outcome = self.outcomes[child.id]
         try:
             if outcome.stored is not None and marks.relation(outcome.stored, self.owner.latest) is Relation.FOREIGN:
                 outcome.stored = get_live(self.writer.resource(child.kind), child.id.key)
             replacer = self._handover if handover.applies_to(child) else None
-            self.writer.converge(child, outcome, replacer, check=check)
+            self.writer.converge(child, outcome, replacer)
             if outcome.stored is not None and self._handover.is_due(child, outcome.stored):
                 waiting = outcome.waiting or self._handover.finish(child, outcome.stored)
                 if not self._attempt.dry_run:  # in which no pod is ever adopted
                     outcome.waiting = waiting
-        except (ApiError, TemporaryError) as error:
-            if isinstance(error, KindNotFoundError) and child.id[:2] in self._definitions:
-                self.owner.delays.append(_DISCOVERY_SECONDS)
-                self._unserved.append(child.id)
-                outcome.waiting = "its kind is not served yet"
-            elif check:
-                outcome.error = error
-            else:
+        except KindNotFoundError:
+            if child.id[:2] not in self._definitions:
                 raise
+            self.owner.delays.append(_DISCOVERY_SECONDS)
+            self._unserved.append(child.id)
+            outcome.waiting = "its kind is not served yet"
 
     def _record_completed(self, stage: Sequence[Desired]) -> None:
         stored = [(child, obj) for child in stage if (obj := self.outcomes[child.id].stored) is not None]

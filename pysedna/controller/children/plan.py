@@ -165,6 +165,11 @@ def may_be_name_or_quota_clash(error: ApiError) -> bool:
     return isinstance(error, AlreadyExistsError)
 
 
+def is_race_for_quota(error: ApiError) -> bool:
+    """Whether a creation got a conflict only because another request has updated the same ResourceQuota meanwhile."""
+    return "Operation cannot be fulfilled on resourcequotas" in error.message
+
+
 def deletion(stored: Object, cause: str, *, replacing: bool = False) -> Write:
     """Return the deletion of a child.
 

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
-from informers import ApiError, Json, Object
+from informers import Json, Object
 from pysedna.controller.children import fields, marks, plan, propagation, retention
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.order import CRD, defined_kind
@@ -15,6 +15,7 @@ from pysedna.controller.children.plan import Write
 from pysedna.controller.children.propagation import Policy
 from pysedna.controller.children.result import Outcome
 from pysedna.controller.children.retention import Retention, Stored
+from pysedna.controller.children.retries import FailedWrite
 from pysedna.controller.children.writer import ChildWriter
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.loop.caches import get_live
@@ -44,13 +45,12 @@ class Pruner:
         listed: Mapping[tuple[str, str], Collection[str]],
         *,
         only_obstacles: bool,
-        check: bool,
-    ) -> None:
+    ) -> list[FailedWrite]:
         """Delete the children that are not `desired`, or only those that keep a desired one from being written.
 
         :param listed: by group and kind, the uids of the children that the reconcile has chosen from. One that has
             reached the cache since then is left to the next reconcile
-        :param check: the option of `Context.apply_children`
+        :return: the deletions that have failed
         """
         owner = self._owner.latest
         stored = self._engine.kinds.stored(owner)
@@ -65,13 +65,13 @@ class Pruner:
         surplus = [child for child in surplus if child.obj.uid in listed.get(child.id[:2], [child.obj.uid])]
         if not surplus:
             self.left = []
-            return
+            return []
         obsolete, left = retention.prunable(owner, surplus, [child for child in stored if child.id in desired])
         unwritten = [outcome for outcome in desired.values() if outcome.error or outcome.waiting]
         to_delete = retention.deletable_now(obsolete, unwritten, only_obstacles=only_obstacles)
         self.left = sorted(child.id for child in left)
         self._update_references(left)
-        self._delete([child for child in to_delete if not self.is_orphaned(child)], stored, _NOT_DESIRED, check=check)
+        return self._delete([child for child in to_delete if not self.is_orphaned(child)], stored, _NOT_DESIRED)
 
     def find_policy(self, seen: Policy | None, applied: Collection[Outcome] = ()) -> None:
         """Find out how the owner was deleted, if any child depends on that, and record it in the owner.
@@ -116,7 +116,7 @@ class Pruner:
         children = [*stored.values()]
         self._update_references(children)
         if not owner.is_deleted:
-            self._delete(retention.prunable(owner, children, ())[0], children, _OPTED_OUT)
+            self._delete_or_raise(retention.prunable(owner, children, ())[0], children, _OPTED_OUT)
             self.has_pruned_all = True
             return
         to_delete = retention.to_finalize(owner, children)
@@ -131,14 +131,14 @@ class Pruner:
         if paused := [child.id for child in to_delete if is_paused(child.obj)]:
             self.waits_for = min(paused)
         else:
-            self._delete(to_delete, children, _OWNER_DELETED)
+            self._delete_or_raise(to_delete, children, _OWNER_DELETED)
 
     def delete_late_children(self) -> None:
         """Delete the children that were created after their owner was finalized, by a write that had timed out."""
         owner = self._owner.latest
         stored = self._engine.kinds.stored(owner)
         if not owner.is_deleted:
-            self._delete(retention.prunable(owner, stored, ())[0], stored, _OPTED_OUT)
+            self._delete_or_raise(retention.prunable(owner, stored, ())[0], stored, _OPTED_OUT)
             return
         late = [
             child
@@ -146,7 +146,7 @@ class Pruner:
             if not owner.can_be_referenced(child.obj.namespace)
             if fields.was_created_by(child.obj.to_dict(), owner.reconciler)  # and not restored from a backup
         ]
-        self._delete(late, stored, "its owner has been deleted")
+        self._delete_or_raise(late, stored, "its owner has been deleted")
 
     def _children(self, applied: Collection[Outcome]) -> dict[ChildId, Stored]:
         cached = {child.id: child for child in self._engine.kinds.stored(self._owner.latest)}
@@ -170,39 +170,33 @@ class Pruner:
                 change = plan.release if child.retention is Retention.KEEP else plan.update_reference
                 self._writer.remove(child.obj, partial(change, owner))
 
-    def _delete(
-        self, to_delete: Sequence[Stored], children: Sequence[Stored], cause: str, *, check: bool = True
-    ) -> None:
+    def _delete_or_raise(self, to_delete: Sequence[Stored], children: Sequence[Stored], cause: str) -> None:
+        """Delete children for which there is no later chance, so that a failure must keep the owner from going."""
+        self._writer.failures.escalate(self._delete(to_delete, children, cause))
+
+    def _delete(self, to_delete: Sequence[Stored], children: Sequence[Stored], cause: str) -> list[FailedWrite]:
+        """Delete some of the owner's `children`, and return the deletions that have failed."""
         definitions = [child.obj for child in children if to_delete and child.id[:2] == CRD]
         defined = {kind for crd in definitions if (kind := defined_kind(crd))}
-        errors: list[ApiError] = []
+        gone: set[ChildId] = set()
+        failed: list[FailedWrite] = []
 
         def delete(child: Stored) -> None:
-            try:
-                left = self._writer.remove(child.obj, partial(self._deletion, child, cause))
-            except ApiError as error:
-                if not check:
-                    raise
-                errors.append(error)
-                left = child.obj
-            if left is not None and child.id[:2] in defined:
-                self.waits_for = min(child.id, self.waits_for or child.id)
-                self._writer.expect_deletion(left)
+            if self._writer.remove(child.obj, partial(self._deletion, child, cause)) is None:
+                gone.add(child.id)
 
         order = retention.deletion_order(to_delete, defined)
         for number, wave in enumerate(order, start=1):
-            if check:
-                self._attempt.run_all([partial(delete, child) for child in wave])
-            else:
-                self._writer.with_backoff({("delete", child.id): partial(delete, child) for child in wave})
+            failed += self._writer.failures.send({("delete", each.id): partial(delete, each) for each in wave}).values()
             # A custom object may have a finalizer, and the controller that removes it may be one of our workloads. If
             # we deleted that now, the object would be stuck. So wait, but only if a later wave has a workload.
-            if not any(retention.runs_pods(child.id) for later in order[number:] for child in later):
-                self.waits_for = None
-            elif self.waits_for is not None:
+            remaining = [child for child in wave if child.id[:2] in defined and child.id not in gone]
+            for child in remaining:
+                self._writer.expect_deletion(child.obj)
+            if remaining and any(retention.runs_pods(child.id) for later in order[number:] for child in later):
+                self.waits_for = min(child.id for child in remaining)
                 break
-        if errors:
-            raise errors[0]
+        return failed
 
     def _deletion(self, child: Stored, cause: str, current: Object) -> Write | None:
         """Return the deletion of `current`, unless it has since been kept, paused, handed over or orphaned."""

@@ -1,4 +1,4 @@
-"""Backoff per write, for a reconcile that continues after a write has failed.
+"""Backoff per write, for a reconcile that continues after a write has failed. See `failures`.
 
 The controller's backoff delays the whole object, and any event cuts it short. So a reconcile that reports a failure in
 a status could trigger its own retry at once. Here only the failed write waits, and reconciles skip it until it is due.
@@ -14,14 +14,14 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Literal, NamedTuple
 
-from informers import InformersError, ObjectKey
+from informers import InformersError, ObjectKey, RequestError
 from pysedna.controller.children.marks import ChildId, Owner
 from pysedna.controller.errors import TemporaryError
 from pysedna.controller.loop.request_pool import RunAll, Task
 from workqueue import Clock
 
 FIRST_DELAY, LONGEST_DELAY = 1.0, 60.0
-_SLOW = 1.0  # seconds. After a failure that took longer, the writes that have not begun would probably time out too
+_SLOW = 1.0  # seconds. If a temporary failure took longer, the remaining writes would probably time out too
 _RESET_AFTER = 3600.0  # seconds without an attempt, after which a failure no longer counts
 
 Verb = Literal["create", "update", "delete"]
@@ -61,15 +61,16 @@ class Retries:
         self._clock = clock
         self._failures: dict[Request, _Failure] = {}
 
-    def send(self, owner: Owner, writes: Mapping[Request, Task], run_all: RunAll) -> list[Exception]:
+    def send(self, owner: Owner, writes: Mapping[Request, Task], run_all: RunAll) -> dict[Request, Exception]:
         """Send the writes that do not have to wait, and return their errors. Those that fail are retried together."""
         last = {request: self._last(owner, request) for request in writes}
         errors: dict[Request, Exception] = {}
         slow: list[Exception] = []
+        timeouts: list[Exception] = []  # slow failures that are the fault of the server or the network
         untried: list[Request] = []
 
         def attempt(request: Request) -> None:
-            if slow:
+            if timeouts:
                 untried.append(request)
                 return
             began = self._clock.now()
@@ -79,7 +80,10 @@ class Retries:
                 # We keep this error. Its traceback would keep all the variables of the reconcile in memory.
                 error.__cause__ = error.__context__ = None
                 errors[request] = error.with_traceback(None)
-                slow.extend([error] if self._clock.now() - began > _SLOW else [])
+                if self._clock.now() - began > _SLOW:
+                    slow.append(error)
+                    if isinstance(error, RequestError) and error.retriable:
+                        timeouts.append(error)
             else:
                 self._failures.pop(request, None)
 
@@ -89,7 +93,7 @@ class Retries:
         run_all([partial(attempt, request) for request in sorted(due, key=lambda request: last[request][:2])])
         now = self._clock.now()
         for request in (*errors, *untried):
-            before, error, (verb, child) = last[request], errors.get(request) or slow[0], request
+            before, error, (verb, child) = last[request], errors.get(request) or timeouts[0], request
             # If only a request id or a count differs, keep the old error. A status that quotes it then stays the same.
             if before.write is not None and _error_fingerprint(before.write.error) == _error_fingerprint(error):
                 error = before.write.error
@@ -97,7 +101,7 @@ class Retries:
             failed_write = FailedWrite(verb, child.kind, child.key, error, bool(before.delay or slow))
             tried = now if request in errors else before.tried
             self._failures[request] = _Failure(delay, tried, now + delay, failed_write, owner.obj.generation)
-        return [*errors.values()]
+        return errors
 
     def failed_write(self, owner: Owner, request: Request) -> FailedWrite | None:
         """Return why a write has failed; None if it has not."""
@@ -106,6 +110,11 @@ class Retries:
     def delay(self, owner: Owner, request: Request) -> float:
         """Return the seconds until a write may be sent."""
         return max(0.0, self._last(owner, request).due - self._clock.now())
+
+    def end_backoff(self, request: Request) -> None:
+        """Let a failed write be sent again at once. It keeps its place behind the writes that have waited longer."""
+        last = self._failures[request]
+        self._failures[request] = _Failure(tried=last.tried, due=self._clock.now(), generation=last.generation)
 
     def retain(self, objects: Container[ChildId]) -> None:
         """Forget the writes of all other objects."""

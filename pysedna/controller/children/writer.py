@@ -6,7 +6,7 @@ If the server refuses a write because the cache was stale, the child is read and
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
 from typing import Protocol
@@ -26,17 +26,16 @@ from informers import (
 )
 from pysedna.controller.children import fights, marks, plan, secrets
 from pysedna.controller.children.desired import Desired
+from pysedna.controller.children.failures import WriteFailures
 from pysedna.controller.children.marks import ChildId, Relation
 from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.result import Outcome
-from pysedna.controller.children.retries import FailedWrite, Request
 from pysedna.controller.errors import Cancelled, OwnershipConflict, TemporaryError
 from pysedna.controller.helpers.ownership import write_checked
 from pysedna.controller.loop.caches import get_live
 from pysedna.controller.loop.guarded_backend import is_held
-from pysedna.controller.loop.request_pool import Task
 
 _WRITES = 8  # for one child, including those that meet a conflict
 _UNWATCHED_SECONDS = 10.0  # between two checks whether a child that is not cached is gone
@@ -55,8 +54,7 @@ class ChildWriter:
 
     def __init__(self, owner: OwnerHandle, memory: Memory) -> None:
         self.owner, self.memory = owner, memory
-        self.errors: list[Exception] = []
-        """What the writes of `with_backoff` have raised in this reconcile."""
+        self.failures = WriteFailures(owner, memory.retries)
         self._engine, self._attempt = owner.engine, owner.attempt
         self._resources: dict[tuple[str, str], Resource] = {}
 
@@ -66,27 +64,8 @@ class ChildWriter:
             self._resources[kind] = self._attempt.client.resource(kind).with_managed_fields()
         return self._resources[kind]
 
-    def with_backoff(self, writes: Mapping[Request, Task], *, check: bool = False) -> dict[Request, FailedWrite]:
-        """Send independent writes, except those that have failed a short while ago. Return those that are not done.
-
-        :param check: raise the error of a write that fails now
-        """
-        retries = self.memory.retries
-        errors = retries.send(self.owner.latest, writes, self._attempt.run_all)
-        if errors and check:
-            raise errors[0]
-        self.errors += errors
-        failed_writes = {
-            request: each for request in writes if (each := retries.failed_write(self.owner.latest, request))
-        }
-        self.owner.delays += [retries.delay(self.owner.latest, request) for request in failed_writes]
-        return failed_writes
-
-    def converge(self, desired: Desired, outcome: Outcome, replacer: Replacer | None, *, check: bool) -> None:
-        """Write a child until it is as desired. `outcome` has its state as far as it is known, and is updated.
-
-        :param check: the option of `Context.apply_children`
-        """
+    def converge(self, desired: Desired, outcome: Outcome, replacer: Replacer | None) -> None:
+        """Write a child until it is as desired. `outcome` has its state as far as it is known, and is updated."""
         resource, first = self.resource(desired.kind), True
         # Add the finalizer first. If the owner were deleted between the two writes, the child would be left behind.
         if plan.needs_finalizer(self.owner.latest, desired) and self._engine.finalizer not in self.owner.obj.finalizers:
@@ -107,18 +86,15 @@ class ChildWriter:
             except (AlreadyExistsError, ConflictError, NotFoundError) as error:
                 if isinstance(error, NotFoundError) and outcome.stored is None:
                     raise  # its namespace does not exist
-                if desired.edit and not check:
+                if desired.edit:  # the edit was made to an older version, so the function has to decide again
                     raise Cancelled(f"{desired.id} has changed since the reconcile read it") from error
-                if desired.edit:
-                    raise  # the edit was made to an older version: the reconcile has to decide again
                 # Another controller may change the child so often that our repairs always get a conflict. Count those
                 # too, or we would never slow down.
                 if write.verb == "restored":
                     self._count(desired.id, write)
                 was_missing, outcome.stored = outcome.stored is None, get_live(resource, desired.id.key)
-                if was_missing and outcome.stored is None and not check:
-                    # The child really does not exist, so our cache was right. The conflict comes from a quota or a
-                    # webhook, and should get the backoff of a failed write.
+                # If the child really does not exist, our cache was right, and admission has rejected the creation.
+                if was_missing and outcome.stored is None and not plan.is_race_for_quota(error):
                     raise
                 continue
             if (

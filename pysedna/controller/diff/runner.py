@@ -112,7 +112,9 @@ class Runner:
                 raise ControllerError(f"the reconcile of {name} has not returned after {_HANG_SECONDS:g} s") from None
             finally:
                 attempt.close()
-            if error is not None and not any(error is each.error for each in children):  # that is shown with its child
+            if error is not None and not any(
+                each.has_failed_with(error) for each in children
+            ):  # that is shown with its child
                 result = replace(result, error=_describe(error))
         # The name of a child is no secret, even if a Secret has it as a host name.
         redact = recording.secrets.redactor(public={child.key.name for each in children for child in each.outcomes})
@@ -203,7 +205,7 @@ def _check_finished(children: ChildSet) -> None:
     """Raise if a function that has returned may have more to do than we have seen."""
     outcomes = children.outcomes.values()
     # With check=False, a failed deletion has not raised, and has no outcome.
-    if errors := [error for error in children.writer.errors if all(error is not each.error for each in outcomes)]:
+    if errors := [error for error in children.failures.errors if not children.has_failed_with(error)]:
         raise errors[0]
     # `Children.ready` is true in a dry run, but the function may have looked at the status of a child instead.
     unchanged = [each for each in outcomes if each.stored is not None and each.stored.resource_version != NEW_VERSION]

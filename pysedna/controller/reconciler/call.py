@@ -44,13 +44,13 @@ class PruneAfterwards:
         pass
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
-        if error is None or error is self._children.error:
+        if error is None or self._children.has_failed_with(error):
             self._children.prune()
 
 
 def with_delays(result: Result | None, children: ChildSet) -> Result | None:
     """Return the function's `result`, or an earlier requeue if the library has postponed some work."""
-    if not (delays := children.owner.delays):
+    if not (delays := [*children.owner.delays, *children.failures.delays]):
         return result
     if result is not None and result.requeue_after is not None and result.requeue_after <= min(delays):
         return result

@@ -41,7 +41,9 @@ class ReportFailure:
 
     def _report(self, error: Exception) -> None:
         obj = self._session.baseline.seen
-        stale = isinstance(error, ConflictError) and not error.has_cause("FieldManagerConflict")
+        # The library handles the conflicts of outdated children itself. A conflict that remains is a real rejection.
+        is_rejection = self._children.has_failed_with(error)
+        stale = isinstance(error, ConflictError) and not error.has_cause("FieldManagerConflict") and not is_rejection
         is_abandoned = stale or results.decide(error).ending is results.Ending.ABANDONED
         # A conflict or a cancellation is not a failure of the object, so it gets no event and no Ready=False. Still
         # save what the function has recorded so far.

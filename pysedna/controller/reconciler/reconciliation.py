@@ -70,7 +70,7 @@ class Reconciliation:
 
     def _raise_failed_writes(self) -> None:
         """Raise for the failed writes that the function has handled, so that the log and the metrics show them."""
-        if errors := [error for error in self._children.writer.errors if not _is_expected(error)]:
+        if errors := [error for error in self._children.failures.errors if not _is_expected(error)]:
             raise TemporaryError(redacted(self._owner.attempt, "; ".join(map(str, errors))))
 
     def _verdict_on_children(self) -> Verdict | None:

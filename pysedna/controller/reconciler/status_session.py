@@ -21,8 +21,10 @@ from informers.objects import rfc3339
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.owner import OwnerHandle
+from pysedna.controller.children.retries import Request
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.helpers.changes import content_of, merge_patch, with_changes
+from pysedna.controller.loop.request_pool import one_by_one
 from pysedna.controller.reconciler import status
 from pysedna.controller.reconciler.record import Record
 from pysedna.controller.reconciler.shared import Shared
@@ -94,7 +96,12 @@ class StatusSession:
             options = {"subresource": status_subresource(owner.resource()), "field_manager": owner.engine.name}
             written = owner.update(partial(self._plan_update, update), quietly=False, **options)
 
-        self._children.writer.with_backoff({("update", ChildId.of(owner.obj)): write}, check=True)
+        retries, latest = self.record.retries, owner.latest
+        request: Request = "update", ChildId.of(owner.obj)
+        if errors := retries.send(latest, {request: write}, one_by_one):
+            raise errors[request]
+        if retries.failed_write(latest, request) is not None:  # an earlier failure: the write waits for its backoff
+            owner.delays.append(retries.delay(latest, request))
         return written
 
     def write(self, verdict: Verdict | None, change: Change | None = None) -> None:
