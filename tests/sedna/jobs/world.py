@@ -15,6 +15,7 @@ from contextlib import ExitStack
 from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any, cast
+from unittest import mock
 
 from informers import Client, Event, EventType, Indexer, Lister, Object, ObjectKey
 from informers.cache.event import Reason
@@ -345,14 +346,19 @@ class HandManager:
         self.kill()
         self.informers = Factory(self.cluster, self.unserved)
         self.queue: dict[tuple[str, ObjectKey], float] = {}
-        manager: Any = Manager(Client(cast(Any, self.client), compress=False), name="test", http=None, clock=self.clock)
-        manager.informers, manager.recorder = self.informers, lambda component: self._recorder
-        for setup in self._setups:
-            setup(manager, options=JobOptions(), sink=self._sink)
+        client = Client(cast(Any, self.client), compress=False)
+        with mock.patch.multiple(
+            "pysedna.controller.manager.manager",
+            SharedInformerFactory=lambda *_, **__: self.informers,
+            WorkQueue=lambda name, **_: self._queue_of(name),
+        ):
+            manager: Any = Manager(client, name="test", http=None, clock=self.clock)
+            manager.recorder = lambda component: self._recorder
+            for setup in self._setups:
+                setup(manager, options=JobOptions(), sink=self._sink)
         self._reconcilers: dict[str, Callable[[ObjectKey], object]] = {}
         self._workers = ExitStack()
         for controller in manager.controllers():
-            controller.queue = self._queue_of(controller.name)
             self._reconcilers[controller.name] = self._workers.enter_context(Driver(controller).stepping())
 
     def _queue_of(self, name: str) -> Any:
