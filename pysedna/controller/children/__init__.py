@@ -6,9 +6,12 @@ One reconcile goes through these steps, which `child_set` drives:
 2. `order` sorts each stage into waves. A stage starts when the previous one is ready, see `readiness`.
    If a workload stays unready, `causes` asks its pods why.
 3. For each child, `owned` looks up the stored object, `marks` tells whose it is, and `plan` chooses the next write.
-   `writer` sends it, and plans again until the child is up to date. If an immutable field changes, `replacement`
-   says whether the child may be replaced, and `handover` takes care of the pods and claims of a StatefulSet.
+   `writer` sends it through `client`, and plans again until the child is up to date. If an immutable field changes,
+   `replacement` says whether the child may be replaced. `failures` collects the writes that fail.
 4. After the reconcile function, `retention` selects the children that are no longer desired, and `pruner` deletes them.
+
+Jobs, Secrets and StatefulSets add rules of their own to these steps, see `kinds`. Every write of the owner goes through
+the handle in `owner`.
 
 When the owner is deleted, the garbage collector deletes the children that have an owner reference. Our finalizer
 deletes those that cannot have one, unless the user asked to orphan them, see `propagation`.

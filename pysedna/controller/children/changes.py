@@ -69,7 +69,7 @@ def _parts(desired: Desired) -> Iterator[tuple[Path, str]]:
     while queue:
         path, value = queue.popleft()
         # Annotations are shown where the values of a Secret are hidden, and a digest would let readers guess them.
-        if desired.id[:2] != ("", "Secret") or path[:1] not in ((), ("data",)):
+        if not desired.confidential_field or path[:1] not in ((), (desired.confidential_field,)):
             yield path, hashlib.sha256(msgspec.json.encode([path, value], order="sorted")).hexdigest()[:8]
         steps = sorted(value) if isinstance(value, dict) else range(len(value)) if isinstance(value, list) else ()
         queue.extend(((*path, step), value[step]) for step in steps)

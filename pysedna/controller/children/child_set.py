@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import chain
@@ -10,8 +10,12 @@ from itertools import chain
 from informers import Json, KindNotFoundError, Object, to_json
 from informers.objects import from_object
 from informers.support import expect
-from pysedna.controller.children import handover, jobs, marks, plan, retention, secrets
+from pysedna.controller.children import marks, plan, retention
+from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.desired import Address, Desired, addresses, desired, references
+from pysedna.controller.children.failures import WriteFailures
+from pysedna.controller.children.kinds import SPECIAL_KINDS, rules_for
+from pysedna.controller.children.kinds.rules import KindRules
 from pysedna.controller.children.marks import ChildId, Relation
 from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.order import CRD, Wave, defined_kind, wave_of, waves
@@ -38,16 +42,17 @@ class ChildSet:
 
     def __init__(self, owner: OwnerHandle, memory: Memory) -> None:
         self.owner = owner
-        self.writer = ChildWriter(owner, memory)
-        self.failures = self.writer.failures
-        self.pruner = Pruner(self.writer)
-        self._handover = handover.Handover(self.writer)
+        self._client = ChildClient(owner, memory)
+        self._writer = ChildWriter(self._client)
+        self.failures = WriteFailures(owner, memory.retries)
+        self.pruner = Pruner(self._client, self.failures)
         self.outcomes: dict[ChildId, Outcome] = {}
         self.is_complete = False
         """Whether all desired children are known."""
         self._engine, self._attempt = owner.engine, owner.attempt
         self._read: dict[tuple[str, str], Object] = {}  # what the reconcile may pass back, by uid and version
         self._definitions: dict[tuple[str, str], Desired] = {}  # the CRDs among the children, by what they define
+        self._rules: dict[tuple[str, str], KindRules] = {}  # by group and kind, for the kinds of the desired children
         self._unserved: list[ChildId] = []  # the children whose kind is about to be served
         self._listed: dict[tuple[str, str], set[str]] = {}  # by group and kind, the uids that `current` has returned
         self._failed_writes: list[FailedWrite] = []
@@ -84,7 +89,8 @@ class ChildSet:
         given = self._serialize(stages)
         outcomes = self._apply_all(given)
         self._has_failed, self.is_complete = failed_before, prune and not failed_before
-        self._record_secrets()
+        for rules, of_kind in self._record_keepers():
+            rules.after_apply(of_kind, is_complete=self.is_complete)
         self._hand_out([outcome.stored for outcome in outcomes if outcome.stored is not None])
         return Children(outcomes, [*self._failed_writes, *self._failed_deletions()], dry_run=self._attempt.dry_run)
 
@@ -102,10 +108,21 @@ class ChildSet:
             failed = self.pruner.prune(self.outcomes, self._listed, only_obstacles=self._has_waiting_stage)
             if not self.failures.are_handled:
                 self.failures.escalate(failed)
-            # Forget the completed Jobs that are no longer desired, so that they run if they are desired again.
             if not self._has_waiting_stage:
-                keys = {str(child.key) for child in self.outcomes if child[:2] == jobs.JOB}
-                self.record_jobs({key: run for key, run in jobs.record(self.owner.latest).items() if key in keys})
+                for rules, of_kind in self._record_keepers():
+                    rules.after_prune(of_kind)
+
+    def forget_all(self) -> None:
+        """Update the owner's records after the owner has opted out and all its children have been pruned."""
+        for rules, _ in self._record_keepers():
+            rules.after_prune(())
+
+    def _record_keepers(self) -> Iterator[tuple[KindRules, list[Outcome]]]:
+        """Yield the rules and the outcomes of each special kind that has a desired child or a record in the owner."""
+        for kind, rules in SPECIAL_KINDS.items():
+            has_record = rules.record_prefix and rules.record_prefix + self._engine.name in self.owner.obj.annotations
+            if kind in self._rules or has_record:
+                yield rules(self._client), [each for each in self.outcomes.values() if each.id[:2] == kind]
 
     def _failed_deletions(self) -> list[FailedWrite]:
         """Return the failed deletions of earlier reconciles. This one prunes only after the function has returned."""
@@ -114,7 +131,7 @@ class ChildSet:
         return [
             write
             for each in ids
-            if (write := self.writer.memory.retries.failed_write(self.owner.latest, ("delete", each)))
+            if (write := self._client.memory.retries.failed_write(self.owner.latest, ("delete", each)))
         ]
 
     def _hand_out(self, children: Sequence[Object]) -> None:
@@ -152,7 +169,17 @@ class ChildSet:
         kind = data["apiVersion"], data["kind"]
         owned = self._engine.kinds[kind]
         namespaced, scalable = self._traits(kind, data)
-        result = desired(data, self.owner.latest, owned.owns, namespaced=namespaced, scalable=scalable)
+        if (rules := self._rules.get(group_kind := (kind[0].rpartition("/")[0], kind[1]))) is None:
+            rules = self._rules[group_kind] = rules_for(*group_kind)(self._client)
+        result = desired(
+            data,
+            self.owner.latest,
+            owned.owns,
+            namespaced=namespaced,
+            scalable=scalable,
+            normalize=rules.normalize,
+            confidential_field=rules.confidential_field,
+        )
         if not owned.cache.covers(result.id.key):
             raise ValueError(f"the namespace of {result.id} is not watched: add it to Owns(..., namespaces=)")
         if (read := self._origin(result, data.get("metadata") or {})) is not None:
@@ -167,7 +194,7 @@ class ChildSet:
     def _traits(self, kind: tuple[str, str], child: Json) -> tuple[bool, bool]:
         """Return whether a kind is namespaced, and whether it can be scaled."""
         try:
-            info = self.writer.resource(kind).info()
+            info = self._client.resource(kind).info()
         # The CRD may be a child that we have not created yet. If the kind is really missing, the write reports it.
         except KindNotFoundError:
             if definition := self._definitions.get((kind[0].rpartition("/")[0], kind[1])):
@@ -180,7 +207,7 @@ class ChildSet:
         if not (uid := metadata.get("uid")):
             return None
         version = metadata.get("resourceVersion", "")
-        read = self._read.get((uid, version)) or get_live(self.writer.resource(child.kind), child.id.key)
+        read = self._read.get((uid, version)) or get_live(self._client.resource(child.kind), child.id.key)
         if read is None or (read.uid, read.key) != (uid, child.id.key):
             return None
         if read.resource_version != version:
@@ -206,7 +233,9 @@ class ChildSet:
     def _apply_stage(self, stage: Sequence[Desired]) -> None:
         for child in stage:
             self.outcomes[child.id].stored = self._cached(child)
-        self._record_completed(stage)
+        existing = [(child, obj) for child in stage if (obj := self.outcomes[child.id].stored) is not None]
+        for kind, rules in self._rules.items():
+            rules.before_stage([(child, obj) for child, obj in existing if child.id[:2] == kind])
         for wave in waves(stage, lambda child: child.id):
             failed = [each.id for each in self.outcomes.values() if each.error or (each.waiting and not each.stored)]
             unwritten = {address: child for child in failed for address in addresses(child)}
@@ -222,10 +251,9 @@ class ChildSet:
             if outcome.error is not None or outcome.waiting:
                 outcome.stored = self._if_listed(outcome.stored)
             elif outcome.stored is None:
-                run = plan.completed_run(self.owner.latest, child)
-                outcome.stored = jobs.stand_in(child.manifest, run) if run else child.read
+                outcome.stored = self._rules[child.id[:2]].stand_in(child)
             elif outcome.stored.deletion_timestamp is not None:
-                self.writer.expect_deletion(outcome.stored)
+                self._client.expect_deletion(outcome.stored)
 
     def _postpone(self, stage: Sequence[Desired], reason: str) -> None:
         for child in stage:
@@ -239,20 +267,22 @@ class ChildSet:
         owned = self._engine.kinds[child.kind]
         stored = owned.cached(child.id.key)
         if stored is not None and owned.owns.is_partial:
-            return get_live(self.writer.resource(child.kind), child.id.key)
+            return get_live(self._client.resource(child.kind), child.id.key)
         return child.read if stored is None else stored
 
     def _is_due(self, child: Desired, unwritten: Mapping[Address, ChildId]) -> bool:
         """Whether `child` needs a write and can be written now. If it has to wait, its outcome says why."""
         outcome = self.outcomes[child.id]
-        stored, owner = outcome.stored, self.owner.latest
+        stored, owner, rules = outcome.stored, self.owner.latest, self._rules[child.id[:2]]
         lacks_finalizer = self._engine.finalizer not in owner.obj.finalizers and plan.needs_finalizer(owner, child)
         try:
-            is_current = stored is not None and plan.next_write(owner, child, stored) is None
+            is_current = stored is not None and not (
+                rules.next_write(child, stored) or rules.needs_follow_up(child, stored)
+            )
         except OwnershipConflict:
             return True  # the cache may be stale, so let `_converge` check with the server
-        if is_current and not lacks_finalizer and not self._handover.is_due(child, stored):
-            self.writer.memory.fights.rest(child.id)
+        if is_current and not lacks_finalizer:
+            self._client.memory.fights.rest(child.id)
             return False
         # Hold back a child that refers to one that we could not write. If a Secret has turned out to belong to another
         # owner, for example, our pod would otherwise mount it.
@@ -275,15 +305,14 @@ class ChildSet:
         return "create" if is_new else "update", child.id
 
     def _converge(self, child: Desired) -> None:
-        outcome = self.outcomes[child.id]
+        outcome, rules = self.outcomes[child.id], self._rules[child.id[:2]]
         try:
             if outcome.stored is not None and marks.relation(outcome.stored, self.owner.latest) is Relation.FOREIGN:
-                outcome.stored = get_live(self.writer.resource(child.kind), child.id.key)
-            replacer = self._handover if handover.applies_to(child) else None
-            self.writer.converge(child, outcome, replacer)
-            if outcome.stored is not None and self._handover.is_due(child, outcome.stored):
-                waiting = outcome.waiting or self._handover.finish(child, outcome.stored)
-                if not self._attempt.dry_run:  # in which no pod is ever adopted
+                outcome.stored = get_live(self._client.resource(child.kind), child.id.key)
+            self._writer.converge(child, outcome, rules)
+            if outcome.stored is not None and rules.needs_follow_up(child, outcome.stored):
+                waiting = outcome.waiting or rules.follow_up(child, outcome.stored)
+                if not self._attempt.dry_run:  # nothing that a follow-up waits for can happen in a dry run
                     outcome.waiting = waiting
         except KindNotFoundError:
             if child.id[:2] not in self._definitions:
@@ -291,23 +320,6 @@ class ChildSet:
             self.owner.delays.append(_DISCOVERY_SECONDS)
             self._unserved.append(child.id)
             outcome.waiting = "its kind is not served yet"
-
-    def _record_completed(self, stage: Sequence[Desired]) -> None:
-        stored = [(child, obj) for child in stage if (obj := self.outcomes[child.id].stored) is not None]
-        if runs := {str(obj.key): run for child, obj in stored if (run := plan.new_run(self.owner.latest, child, obj))}:
-            self.record_jobs({**jobs.record(self.owner.latest), **runs})
-
-    def _record_secrets(self) -> None:
-        outcomes = [*self.outcomes.values()]
-        # Warn first. If we are killed before the record is written, the warning is repeated instead of lost.
-        for child in secrets.recreated(self.owner.latest, outcomes):
-            self.owner.warn("SecretRecreated", secrets.describe(child))
-        value = secrets.record(self.owner.latest, outcomes, is_complete=self.is_complete)
-        self.owner.annotate(secrets.annotation(self.owner.latest), value)
-
-    def record_jobs(self, runs: dict[str, jobs.CompletedJob]) -> None:
-        if runs != jobs.record(self.owner.latest):
-            self.owner.annotate(jobs.annotation(self.owner.latest), jobs.encode(runs))
 
 
 def _edit(read: Object, child: Child, data: Json) -> Json:

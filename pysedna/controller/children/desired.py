@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import base64
 import hashlib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
 import msgspec
 
 from informers import GroupVersionKind, Json, Object, ObjectKey
-from pysedna.controller.children import jobs
 from pysedna.controller.children.marks import ChildId, Owner, without_marks
 from pysedna.controller.children.order import CRD
 from pysedna.controller.loop.watches import Owns
@@ -36,6 +34,7 @@ class Desired:
         It is the same after a restore
     :param owns: the declaration of its kind
     :param scalable: whether the kind has the subresource scale
+    :param confidential_field: a top-level map whose values are not part of any digest
     :param read: if the reconcile has passed back a stored child, that child. Its content is then left alone
     :param edit: a merge patch with what the reconcile has changed in `read`
     """
@@ -45,6 +44,7 @@ class Desired:
     digest: str
     owns: Owns
     scalable: bool = False
+    confidential_field: str = ""
     read: Object | None = None
     edit: Json | None = None
 
@@ -54,8 +54,20 @@ class Desired:
         return GroupVersionKind(self.manifest["apiVersion"], self.manifest["kind"])
 
 
-def desired(child: Json, owner: Owner, owns: Owns, *, namespaced: bool, scalable: bool = False) -> Desired:
-    """Return `child` with the name and namespace of `owner` unless it has its own. Raises ValueError or TypeError."""
+def desired(
+    child: Json,
+    owner: Owner,
+    owns: Owns,
+    *,
+    namespaced: bool,
+    scalable: bool = False,
+    normalize: Callable[[Json], None] = lambda manifest: None,
+    confidential_field: str = "",
+) -> Desired:
+    """Return `child` with the name and namespace of `owner` unless it has its own. Raises ValueError or TypeError.
+
+    `normalize` and `confidential_field` come from the `KindRules` of the child.
+    """
     manifest = _normal({name: value for name, value in child.items() if name != "status"})
     given, kind = manifest.get("metadata") or {}, manifest["kind"]
     if unknown := given.keys() - _METADATA:
@@ -77,22 +89,16 @@ def desired(child: Json, owner: Owner, owns: Owns, *, namespaced: bool, scalable
     }
     owners = [other for other in metadata.pop("ownerReferences", ()) if other.get("uid") != owner.obj.uid]
     child_id = ChildId(manifest["apiVersion"].rpartition("/")[0], kind, key)
-    if child_id[:2] == jobs.JOB:
-        jobs.withhold_ttl(manifest)
+    normalize(manifest)
     _drop_placeholders(child_id, manifest)
-    public = manifest
-    if child_id[:2] == ("", "Secret"):
-        # The server converts stringData to data. If we applied stringData, we would not manage the stored keys, and
-        # could neither detect an edit nor remove a key.
-        manifest["data"] = _stored_data(manifest.get("data", {}), manifest.pop("stringData", {}))
-        public = {**manifest, "data": sorted(manifest["data"])}  # a digest of the values would let readers guess them
+    public = manifest | {confidential_field: sorted(manifest[confidential_field])} if confidential_field else manifest
     digest = hashlib.sha256(msgspec.json.encode(public, order="sorted")).hexdigest()[:32]
     metadata["name"] = key.name
     if namespaced:
         metadata["namespace"] = key.namespace
     if owners:
         metadata["ownerReferences"] = owners
-    return Desired(child_id, manifest, digest, owns, scalable)
+    return Desired(child_id, manifest, digest, owns, scalable, confidential_field)
 
 
 def references(obj: Json) -> set[Address]:
@@ -151,12 +157,3 @@ def _drop_placeholders(child: ChildId, manifest: Json) -> None:
     for client in clients:
         if client.get("caBundle") in ("", "Cg=="):  # a line break, as in projects from earlier versions of Kubebuilder
             del client["caBundle"]
-
-
-def _stored_data(data: Json, texts: Json) -> dict[str, str]:
-    """Return the data and stringData of a Secret as the server stores them: in base64 without line breaks."""
-    for name, value in (*data.items(), *texts.items()):
-        if not isinstance(value, str):
-            raise TypeError(f"the value of {name!r} in a Secret must be a string, not {type(value).__name__}")
-    encoded = {name: base64.b64encode(text.encode()).decode() for name, text in texts.items()}
-    return {name: "".join(value.splitlines()) for name, value in data.items()} | encoded

@@ -20,7 +20,7 @@ class Memory:
         self.fights = Fights(clock)
         self.retries = Retries(clock)
         self.handed_over: dict[ChildId, tuple[str, int]] = {}
-        """The uid and generation of each StatefulSet for which `Handover` has nothing to do. It only saves requests."""
+        """The uid and generation of each StatefulSet that needs no follow-up. This only saves requests."""
         self.has_created = False
         """Whether a reconcile has tried to create a child, see `propagation`."""
         self.unanswered: dict[ChildId, tuple[str, str]] = {}

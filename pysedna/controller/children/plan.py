@@ -9,16 +9,17 @@ in the cluster and survives a restart.
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Literal
 
 from informers import AlreadyExistsError, ApiError, ForbiddenError, InvalidError, Json, Object
 from informers.objects import exact_quantity
-from pysedna.controller.children import changes, fields, jobs, marks
+from pysedna.controller.children import changes, fields, marks
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.marks import Owner, Relation
 from pysedna.controller.children.pause import is_paused
-from pysedna.controller.children.replacement import STATEFUL_SET, misfit, replacement
+from pysedna.controller.children.replacement import Replacement
 from pysedna.controller.children.retention import KEEP_ANNOTATIONS, Retention, retention
 from pysedna.controller.errors import OwnershipConflict, TemporaryError
 from pysedna.controller.helpers.ownership import owner_reference
@@ -66,10 +67,8 @@ class Write:
 def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write | None:
     """Return the next write, or None if there is nothing to do. Raises OwnershipConflict."""
     if stored is None:
-        # A stored child that was passed back has been deleted since, or a Job has already run. Neither is created
-        # again.
-        if desired.read is not None or completed_run(owner, desired):
-            return None
+        if desired.read is not None:
+            return None  # a stored child that was passed back has been deleted since, and is not created again
         if owner.is_deleted and "foregroundDeletion" in owner.obj.finalizers and _is_referenced(owner, desired, None):
             return None  # the garbage collector would delete it at once
         return _apply(desired, body_of(owner, desired, None), _ONLY_IF_ABSENT, "created", MISSING)
@@ -84,9 +83,7 @@ def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write |
     mark = _mark(owner, desired, stored, relation)
     if write := _edit(desired, mark) or mark:
         return write
-    if desired.owns.update and not desired.read and (write := _update(owner, desired, stored)):
-        return write
-    return _release_ttl(owner, desired, stored) if desired.id[:2] == jobs.JOB else None
+    return _update(owner, desired, stored) if desired.owns.update and not desired.read else None
 
 
 def is_held_back(owner: Owner, desired: Desired, stored: Object) -> bool:
@@ -97,14 +94,21 @@ def is_held_back(owner: Owner, desired: Desired, stored: Object) -> bool:
         return True
     if desired.read or not desired.owns.update:
         return False
-    # The digest of a Secret leaves out its values, so we cannot tell a repair from a new value. Assume a new one.
-    has_other_values = desired.id[:2] == ("", "Secret") and not _has_values(stored.to_dict(), desired.manifest)
-    return has_other_values or stored.annotations.get(marks.DIGEST) != desired.digest
+    # The digest leaves out confidential values, so we cannot tell a repair from a new value. Assume a new value.
+    return _has_other_values(desired, stored.to_dict()) or stored.annotations.get(marks.DIGEST) != desired.digest
 
 
-def after_rejection(owner: Owner, desired: Desired, stored: Object, write: Write, error: ApiError) -> Write | None:
+def after_rejection(
+    owner: Owner,
+    desired: Desired,
+    stored: Object,
+    write: Write,
+    error: ApiError,
+    replacement: Callable[[Object, Json], Replacement],
+) -> Write | None:
     """Return the apply to send instead of one that was refused, or else the write that clears the way for it.
 
+    :param replacement: `KindRules.replacement` of the child's kind
     :raises TemporaryError: an immutable field would change, and the child may not be replaced
     """
     if removed := _REMOVED_VERSION.search(error.message):
@@ -134,7 +138,7 @@ def after_rejection(owner: Owner, desired: Desired, stored: Object, write: Write
         advice = ", because it is marked to be kept"
     elif desired.owns.replace:
         cause = "an immutable field has changed, so it is replaced"
-        return deletion(stored, f"{cause}: {effect.message}" if effect.message else cause, replacing=True)
+        return deletion(stored, f"{cause}: {effect.message}" if effect.message else cause, effect.propagation)
     elif advice:
         advice = f", or use Owns({desired.id.kind}, replace=True), which {advice}"
     raise TemporaryError(f"an immutable field of {desired.id} would change: undo the change{advice}. {error}")
@@ -170,51 +174,19 @@ def is_race_for_quota(error: ApiError) -> bool:
     return "Operation cannot be fulfilled on resourcequotas" in error.message
 
 
-def deletion(stored: Object, cause: str, *, replacing: bool = False) -> Write:
-    """Return the deletion of a child.
-
-    With `replacing`, a StatefulSet leaves its pods and claims behind, and another workload waits for its pods to go.
-    """
-    propagation = "Background"
-    if replacing and "template" in (stored.get("spec") or {}):
-        propagation = "Orphan" if marks.ChildId.of(stored)[:2] == STATEFUL_SET else "Foreground"
-    body = {"metadata": _version(stored), "propagation": propagation}
-    return Write("delete", body, "deleted", cause, last=False)
+def deletion(stored: Object, cause: str, propagation: str = "Background") -> Write:
+    """Return the deletion of a child."""
+    return Write(
+        "delete", {"metadata": preconditions(stored), "propagation": propagation}, "deleted", cause, last=False
+    )
 
 
 def release(owner: Owner, stored: Object) -> Write | None:
     """Return the write that lets a child outlive `owner`; None if it would already."""
     if not owner.is_referenced_by(stored):
         return None
-    body = {"metadata": {"ownerReferences": _other_references(owner, stored), **_version(stored)}}
+    body = {"metadata": {"ownerReferences": other_references(owner, stored), **preconditions(stored)}}
     return Write("patch", body, "released", "it is marked to outlive its owner")
-
-
-def hold(owner: Owner, stateful_set: Object, pod: Object) -> Write | None:
-    """Return the write that ties a pod to `owner` while its StatefulSet is replaced; None for another set's pod."""
-    if pod.controller is None or pod.controller.uid != stateful_set.uid:
-        return None
-    references = _other_references(owner, pod)
-    if owner.can_be_referenced(pod.namespace):
-        references.append(owner_reference(owner.obj, controller=False, block_owner_deletion=False))
-    body = _holding(pod, references, stateful_set.name)
-    return Write("patch", body, "held", "its StatefulSet is about to be replaced")
-
-
-def let_go(owner: Owner, spec: Json, pod: Object) -> Write | None:
-    """Return the deletion of a held pod that does not fit the `spec` of its StatefulSet, or else its release."""
-    if pod.deletion_timestamp is not None:
-        return None
-    if obstacle := misfit(pod.to_dict(), spec):
-        return None if is_paused(pod) else deletion(pod, f"its StatefulSet was replaced, and {obstacle}")
-    body = _holding(pod, _other_references(owner, pod), None)
-    return Write("patch", body, "released", "its StatefulSet has adopted it") if pod.controller else None
-
-
-def enlarge(quantity: str, claim: Object) -> Write:
-    """Return the write that requests more storage for a claim."""
-    body = {"metadata": _version(claim), "spec": {"resources": {"requests": {"storage": quantity}}}}
-    return Write("patch", body, "enlarged", f"its template asks for {quantity}")
 
 
 def update_reference(owner: Owner, stored: Object) -> Write | None:
@@ -223,8 +195,8 @@ def update_reference(owner: Owner, stored: Object) -> Write | None:
         each.uid == owner.obj.uid and each.api_version != owner.obj.api_version for each in stored.owner_references
     ):
         return None
-    references = [*_other_references(owner, stored), owner_reference(owner.obj)]
-    return Write("patch", {"metadata": {"ownerReferences": references, **_version(stored)}}, *_TAKEN[Relation.OWN])
+    references = [*other_references(owner, stored), owner_reference(owner.obj)]
+    return Write("patch", {"metadata": {"ownerReferences": references, **preconditions(stored)}}, *_TAKEN[Relation.OWN])
 
 
 def needs_finalizer(owner: Owner, desired: Desired) -> bool:
@@ -232,21 +204,6 @@ def needs_finalizer(owner: Owner, desired: Desired) -> bool:
     if desired.id.kind == "CustomResourceDefinition":
         return True
     return not owner.can_be_referenced(desired.id.key.namespace) and _retention(desired, None) is not Retention.KEEP
-
-
-def completed_run(owner: Owner, desired: Desired) -> jobs.CompletedJob | None:
-    """Return the record of `desired`, if it is a Job that has completed."""
-    run = jobs.record(owner).get(str(desired.id.key)) if desired.id[:2] == jobs.JOB else None
-    return run if run and run.digest == jobs.run_digest(desired.manifest, owner, update=desired.owns.update) else None
-
-
-def new_run(owner: Owner, desired: Desired, stored: Object) -> jobs.CompletedJob | None:
-    """Return the record for `desired`, if `stored` is that Job and has completed."""
-    if desired.id[:2] != jobs.JOB or desired.read or marks.relation(stored, owner) is not Relation.OWN:
-        return None
-    is_current = not desired.owns.update or stored.annotations.get(marks.DIGEST) == desired.digest
-    digest = jobs.run_digest(desired.manifest, owner, update=desired.owns.update)
-    return jobs.CompletedJob(digest, stored.uid) if is_current and jobs.has_ended(stored, "Complete") else None
 
 
 def body_of(owner: Owner, desired: Desired, stored: Object | None) -> Json:
@@ -280,13 +237,13 @@ def _mark(owner: Owner, desired: Desired, stored: Object, relation: Relation) ->
         # Also update the API version of the reference. Once the old version is removed from the CRD, the garbage
         # collector could no longer find the owner.
         if stored.controller is None or stored.controller.api_version != owner.obj.api_version:
-            patch["ownerReferences"] = [*_other_references(owner, stored), owner_reference(owner.obj)]
+            patch["ownerReferences"] = [*other_references(owner, stored), owner_reference(owner.obj)]
     elif not patch:
         return release(owner, stored)
     if not patch:
         return None
     takes = relation if relation is not Relation.OWN or "ownerReferences" in patch else None
-    return Write("patch", {"metadata": patch | _version(stored)}, *_TAKEN[relation], last=False, takes=takes)
+    return Write("patch", {"metadata": patch | preconditions(stored)}, *_TAKEN[relation], last=False, takes=takes)
 
 
 def _update(owner: Owner, desired: Desired, stored: Object) -> Write | None:
@@ -299,11 +256,13 @@ def _update(owner: Owner, desired: Desired, stored: Object) -> Write | None:
         # the manifest has changed, clear the digest: the new one would make us skip the cleanup after a crash, and the
         # old one no longer describes the child.
         body["metadata"]["annotations"][marks.DIGEST] = "" if changed else digest
-        return Write("apply", with_version(body, _version(stored)), "updated", "it had no managedFields", last=False)
+        return Write(
+            "apply", with_version(body, preconditions(stored)), "updated", "it had no managedFields", last=False
+        )
     all_content = changed and desired.id.kind not in _FIXED_AT_CREATION
     inherited = fields.inherit(present, body, manager, all_content=all_content)
     # Users remove spec.replicas from a manifest to let an autoscaler take over. An apply would reset it to the default,
-    # so we give up the field first. We also have it if `Handover` has added it to a creation.
+    # so we give up the field first. We also have it if `KindRules.before_creation` has added it.
     drops_replicas = desired.scalable and "replicas" not in body.get("spec", {})
     if drops_replicas and (released := fields.release_replicas(inherited or entries, manager)):
         return _manage(stored, released, "it keeps its size without spec.replicas")
@@ -314,12 +273,12 @@ def _update(owner: Owner, desired: Desired, stored: Object) -> Write | None:
     path = None if changed else fields.lost(body, ours, present)
     if path:
         verb, cause = "restored", fields.describe_loss(present, path, manager)
-    # The digest of a Secret leaves out its values, so they are compared directly.
-    elif changed or ours is None or (desired.id[:2] == ("", "Secret") and not _has_values(present, body)):
+    # The digest leaves out confidential values, so they are compared directly.
+    elif changed or ours is None or _has_other_values(desired, present):
         verb, cause = "updated", CHANGED
     else:
         return None
-    return _apply(desired, body, _version(stored), verb, cause)
+    return _apply(desired, body, preconditions(stored), verb, cause)
 
 
 def _apply(desired: Desired, body: Json, version: dict[str, str], verb: str, cause: str) -> Write:
@@ -336,23 +295,15 @@ def _edit(desired: Desired, mark: Write | None) -> Write | None:
         return None
     edited, marked = desired.edit.get("metadata", {}), mark.body["metadata"] if mark else {}
     # A merge patch replaces whole lists. Require the version that the function read, or we would undo newer changes.
-    metadata = edited | marked | _version(desired.read)
+    metadata = edited | marked | preconditions(desired.read)
     for name, more in (("labels", {}), ("annotations", {marks.DIGEST: None} if desired.owns.update else {})):
         metadata[name] = (edited.get(name) or {}) | marked.get(name, {}) | more
     write = mark or Write("patch", {}, "updated", EDITED)
     return replace(write, body=desired.edit | {"metadata": metadata}, last=True)
 
 
-def _release_ttl(owner: Owner, desired: Desired, stored: Object) -> Write | None:
-    safe = jobs.has_ended(stored, "Complete", "Failed") if desired.read else completed_run(owner, desired)
-    if not safe or (seconds := jobs.due_ttl(stored)) is None:
-        return None
-    body = {"metadata": _version(stored), "spec": {jobs.TTL: seconds}}
-    return Write("patch", body, "updated", f"it has finished, so it gets its {jobs.TTL}")
-
-
 def _manage(stored: Object, entries: list[Json], cause: str) -> Write:
-    body = {"metadata": {"managedFields": entries, **_version(stored)}}
+    body = {"metadata": {"managedFields": entries, **preconditions(stored)}}
     return Write("patch", body, "reassigned the fields of", cause, last=False)
 
 
@@ -368,18 +319,17 @@ def _is_referenced(owner: Owner, desired: Desired, stored: Object | None) -> boo
     return stored is None or not owner.is_deleted or owner.is_referenced_by(stored)
 
 
-def _holding(pod: Object, references: list[Json], name: str | None) -> Json:
-    return {"metadata": {"labels": {marks.HELD_FOR: name}, "ownerReferences": references, **_version(pod)}}
+def _has_other_values(desired: Desired, stored: Json) -> bool:
+    field = desired.confidential_field
+    return bool(field) and not desired.manifest[field].items() <= (stored.get(field) or {}).items()
 
 
-def _has_values(stored: Json, secret: Json) -> bool:
-    return bool(secret["data"].items() <= (stored.get("data") or {}).items())
-
-
-def _other_references(owner: Owner, stored: Object) -> list[Json]:
+def other_references(owner: Owner, stored: Object) -> list[Json]:
+    """Return the owner references of `stored`, except the reference to `owner`."""
     references = stored.to_dict()["metadata"].get("ownerReferences") or ()
     return [reference for reference in references if reference["uid"] != owner.obj.uid]
 
 
-def _version(stored: Object) -> dict[str, str]:
+def preconditions(stored: Object) -> dict[str, str]:
+    """Return the metadata that makes a write fail unless `stored` is still the latest version."""
     return {"uid": stored.uid, "resourceVersion": stored.resource_version}

@@ -8,6 +8,8 @@ from functools import partial
 
 from informers import Json, Object
 from pysedna.controller.children import fields, marks, plan, propagation, retention
+from pysedna.controller.children.client import ChildClient
+from pysedna.controller.children.failures import WriteFailures
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.order import CRD, defined_kind
 from pysedna.controller.children.pause import is_paused
@@ -16,7 +18,6 @@ from pysedna.controller.children.propagation import Policy
 from pysedna.controller.children.result import Outcome
 from pysedna.controller.children.retention import Retention, Stored
 from pysedna.controller.children.retries import FailedWrite
-from pysedna.controller.children.writer import ChildWriter
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.loop.caches import get_live
 
@@ -27,7 +28,7 @@ _OPTED_OUT = "its owner has opted out"
 class Pruner:
     """Deletes the children of one owner during one reconcile. If one deletion fails, the others go on."""
 
-    def __init__(self, writer: ChildWriter) -> None:
+    def __init__(self, client: ChildClient, failures: WriteFailures) -> None:
         self.left: list[ChildId] | None = None
         """The children that are no longer desired but stay. None until `prune` has found out."""
         self.waits_for: ChildId | None = None
@@ -36,8 +37,8 @@ class Pruner:
         """How the owner was deleted. None if it was not, or if `find_policy` has not found out."""
         self.has_pruned_all = False
         """Whether `finalize` has pruned the children of an owner that has opted out."""
-        self._writer, self._owner = writer, writer.owner
-        self._engine, self._attempt = writer.owner.engine, writer.owner.attempt
+        self._client, self._owner, self._failures = client, client.owner, failures
+        self._engine = client.owner.engine
 
     def prune(
         self,
@@ -56,8 +57,8 @@ class Pruner:
         stored = self._engine.kinds.stored(owner)
         # Drop the backoffs of children that are gone. Keep that of the owner, which `update_status` uses.
         present = {ChildId.of(owner.obj), *desired, *(child.id for child in stored)}
-        self._writer.memory.fights.retain(present)
-        self._writer.memory.retries.retain(present)
+        self._client.memory.fights.retain(present)
+        self._client.memory.retries.retain(present)
         # The server may show one object under two ids, for example in two API groups. Do not prune a desired child
         # under its other id.
         uids = {outcome.stored.uid for outcome in desired.values() if outcome.stored is not None}
@@ -83,7 +84,7 @@ class Pruner:
         """
 
         def record(current: Object) -> Json | None:
-            witnesses, has_created = self._read_witnesses(children), self._writer.memory.has_created
+            witnesses, has_created = self._read_witnesses(children), self._client.memory.has_created
             self.policy = propagation.decide(replace(owner, obj=current), witnesses, seen, has_created=has_created)
             value = propagation.annotation(current, self.policy)
             is_recorded = value == current.annotations.get(marks.PROPAGATION)
@@ -91,7 +92,7 @@ class Pruner:
 
         owner, children = self._owner.latest, [*self._children(applied).values()]
         is_undecided = owner.is_deleted and self.policy is None
-        if is_undecided and (self._writer.memory.unanswered or retention.to_finalize(owner, children)):
+        if is_undecided and (self._client.memory.unanswered or retention.to_finalize(owner, children)):
             self._owner.update(record)
 
     def is_orphaned(self, child: Stored) -> bool:
@@ -110,8 +111,8 @@ class Pruner:
         """
         owner, kinds = self._owner.latest, self._engine.kinds
         stored = self._children(applied)
-        for child, kind in self._writer.memory.unanswered.items():
-            if child not in stored and (obj := get_live(self._writer.resource(kind), child.key)) is not None:
+        for child, kind in self._client.memory.unanswered.items():
+            if child not in stored and (obj := get_live(self._client.resource(kind), child.key)) is not None:
                 stored[child] = Stored(obj, kinds[kind].owns)
         children = [*stored.values()]
         self._update_references(children)
@@ -157,7 +158,7 @@ class Pruner:
         owner = self._owner.latest
         for child in children:
             if owner.can_be_referenced(child.obj.namespace):
-                live = get_live(self._writer.resource((child.obj.api_version, child.obj.kind)), child.id.key)
+                live = get_live(self._client.resource((child.obj.api_version, child.obj.kind)), child.id.key)
                 is_ours = live is not None and marks.relation(live, owner) is marks.Relation.OWN
                 if live is not None and is_ours and Stored(live, child.owns).retention is not Retention.KEEP:
                     yield live
@@ -168,11 +169,11 @@ class Pruner:
         for child in children:
             if retention.is_deletable(child.obj, owner):
                 change = plan.release if child.retention is Retention.KEEP else plan.update_reference
-                self._writer.remove(child.obj, partial(change, owner))
+                self._client.change(child.obj, partial(change, owner))
 
     def _delete_or_raise(self, to_delete: Sequence[Stored], children: Sequence[Stored], cause: str) -> None:
         """Delete children for which there is no later chance, so that a failure must keep the owner from going."""
-        self._writer.failures.escalate(self._delete(to_delete, children, cause))
+        self._failures.escalate(self._delete(to_delete, children, cause))
 
     def _delete(self, to_delete: Sequence[Stored], children: Sequence[Stored], cause: str) -> list[FailedWrite]:
         """Delete some of the owner's `children`, and return the deletions that have failed."""
@@ -182,17 +183,17 @@ class Pruner:
         failed: list[FailedWrite] = []
 
         def delete(child: Stored) -> None:
-            if self._writer.remove(child.obj, partial(self._deletion, child, cause)) is None:
+            if self._client.change(child.obj, partial(self._deletion, child, cause)) is None:
                 gone.add(child.id)
 
         order = retention.deletion_order(to_delete, defined)
         for number, wave in enumerate(order, start=1):
-            failed += self._writer.failures.send({("delete", each.id): partial(delete, each) for each in wave}).values()
+            failed += self._failures.send({("delete", each.id): partial(delete, each) for each in wave}).values()
             # A custom object may have a finalizer, and the controller that removes it may be one of our workloads. If
             # we deleted that now, the object would be stuck. So wait, but only if a later wave has a workload.
             remaining = [child for child in wave if child.id[:2] in defined and child.id not in gone]
             for child in remaining:
-                self._writer.expect_deletion(child.obj)
+                self._client.expect_deletion(child.obj)
             if remaining and any(retention.runs_pods(child.id) for later in order[number:] for child in later):
                 self.waits_for = min(child.id for child in remaining)
                 break

@@ -8,9 +8,8 @@ from typing import Any, Literal
 
 from informers import Json
 from pysedna.controller.children import marks
-from pysedna.controller.children.jobs import JOB
 from pysedna.controller.children.marks import ChildId
-from pysedna.controller.diff.effects import Effect, effects, replacement_of
+from pysedna.controller.diff.effects import JOB, Effect, effects, replacement_of
 from pysedna.controller.diff.recording import RecordedObject
 
 Redact = Callable[[str], str]

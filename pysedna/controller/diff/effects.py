@@ -6,12 +6,13 @@ import enum
 from collections.abc import Iterator
 
 from informers import Json, Object
-from pysedna.controller.children.jobs import JOB
+from pysedna.controller.children.kinds import rules_for
 from pysedna.controller.children.marks import ChildId
-from pysedna.controller.children.replacement import Replacement, replacement
+from pysedna.controller.children.replacement import Replacement
 from pysedna.controller.children.retention import DATA, runs_pods
 from pysedna.controller.diff.recording import RecordedObject
 
+JOB = ("batch", "Job")
 _ROLLING = ("DaemonSet", "Deployment", "StatefulSet")
 
 
@@ -69,7 +70,8 @@ def _of_deletion(entry: RecordedObject, old: Json, new: Json) -> Iterator[Effect
 
 def replacement_of(entry: RecordedObject) -> Replacement:
     """Return what it does to replace the stored object of `entry`."""
-    return replacement(Object.from_dict(entry.before or {}), entry.after or {})
+    stored = Object.from_dict(entry.before or {})
+    return rules_for(*ChildId.of(stored)[:2]).replacement(stored, entry.after or {})
 
 
 def _rolls(old: Json, new: Json) -> bool:

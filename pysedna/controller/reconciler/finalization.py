@@ -70,7 +70,7 @@ class Finalization:
         """Write the last status, and remove our finalizer."""
         has_opted_out = not self._owner.latest.is_deleted
         if has_opted_out:
-            self._children.record_jobs({})  # they run again if the object opts in again
+            self._children.forget_all()
             self._session.write(status.OPTED_OUT)
         elif self._session.is_changed():
             self._session.write(None)

@@ -12,11 +12,10 @@ from typing import Any
 from informers import Kind, Object, ObjectKey, kind_of
 from informers.support import expect
 from pysedna.controller.children import causes
-from pysedna.controller.children.jobs import JOB
+from pysedna.controller.children.kinds import rules_for
+from pysedna.controller.children.kinds.rules import KindRules
 from pysedna.controller.children.marks import Adopt, finalizer_of
 from pysedna.controller.children.order import CRD
-from pysedna.controller.children.replacement import CLAIM
-from pysedna.controller.children.secrets import is_generated
 from pysedna.controller.context import Context
 from pysedna.controller.function import ReconcileResult
 from pysedna.controller.loop.watches import CacheOptions, Owns
@@ -97,7 +96,7 @@ class ReconcilerSpec:
             self.needs_finalizer
             or self.former_finalizers
             or any(self._is_noted(child, resources) for child in self.owns)
-            or any(is_generated(child) or _is_handed_over(child) for child in self.owns)
+            or any(_rules(child).annotates_owner(child) for child in self.owns)
         ):
             yield for_selected(self.kind, options, ["patch"])
         for child in self.owns:
@@ -107,17 +106,16 @@ class ReconcilerSpec:
                 yield for_selected(child.kind, child, ["delete"])
             if self.reports_status and kind_of(child.kind) in causes.WORKLOADS:
                 yield from (Permit(kind, ["list"], child.namespaces) for kind in (causes.POD, causes.EVENT))
-            if _is_handed_over(child):
-                yield Permit(causes.POD, ["get", "list", "patch", "delete"], child.namespaces)
-                yield Permit(CLAIM, ["get", "patch"], child.namespaces)
+            for kind, verbs in _rules(child).other_requests(child).items():
+                yield Permit(kind, verbs, child.namespaces)
 
     def _is_noted(self, child: Owns, resources: Resources) -> bool:
         """Whether such a child may give its owner a finalizer, or the record of completed Jobs."""
         outside = child.namespaces is not None or not resources[child.kind].namespaced
         kind = kind_of(child.kind)
-        return (kind.group, kind.kind) in (CRD, JOB) or (outside and resources[self.kind].namespaced)
+        return (kind.group, kind.kind) in (CRD, ("batch", "Job")) or (outside and resources[self.kind].namespaced)
 
 
-def _is_handed_over(child: Owns) -> bool:
-    """Whether these children are StatefulSets that may be replaced, see `children.handover`."""
-    return child.replace and kind_of(child.kind) == ("apps/v1", "StatefulSet")
+def _rules(child: Owns) -> type[KindRules]:
+    kind = kind_of(child.kind)
+    return rules_for(kind.group, kind.kind)

@@ -6,7 +6,9 @@ import pytest
 
 from informers import Object
 from pysedna.controller import TemporaryError
-from pysedna.controller.children.replacement import CLAIM, replacement, shrinkage
+from pysedna.controller.children.kinds import rules_for
+from pysedna.controller.children.kinds.stateful_set_plan import CLAIM, shrinkage
+from pysedna.controller.children.marks import ChildId
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import MAP, STATEFUL_SET, App, Json, child, definition, job, workload
 
@@ -38,7 +40,8 @@ def database(*claims: Json, labels: Json | None = None, **spec: Any) -> Json:
     ],
 )
 def test_the_effect_of_a_replacement(old: Json, new: Json, outcome: str, reason: str) -> None:
-    effect = replacement(Object.from_dict(old), new)
+    stored = Object.from_dict(old)
+    effect = rules_for(*ChildId.of(stored)[:2]).replacement(stored, new)
     assert effect.outcome == outcome
     assert reason in effect.message
 

@@ -1,0 +1,81 @@
+"""`ChildClient`: sends single writes that `plan` has decided on, and logs them."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+
+from informers import (
+    Json,
+    Object,
+    Resource,
+)
+from pysedna.controller.children.marks import ChildId
+from pysedna.controller.children.memory import Memory
+from pysedna.controller.children.owner import OwnerHandle
+from pysedna.controller.children.plan import Write
+from pysedna.controller.helpers.ownership import write_checked
+from pysedna.controller.loop.guarded_backend import is_held
+
+_UNWATCHED_SECONDS = 10.0  # between two checks whether a child that is not cached is gone
+
+
+class ChildClient:
+    """The requests for the children of one owner during one reconcile. Thread-safe."""
+
+    def __init__(self, owner: OwnerHandle, memory: Memory) -> None:
+        self.owner, self.memory = owner, memory
+        self._engine, self._attempt = owner.engine, owner.attempt
+        self._resources: dict[tuple[str, str], Resource] = {}
+
+    def resource(self, kind: tuple[str, str]) -> Resource:
+        """Return the resource of a kind. Its objects have their managedFields."""
+        if kind not in self._resources:
+            self._resources[kind] = self._attempt.client.resource(kind).with_managed_fields()
+        return self._resources[kind]
+
+    def send(self, kind: tuple[str, str], child: ChildId, write: Write) -> Object | None:
+        """Send one write, and return the child as the server has stored it; None if the child is gone."""
+        resource, manager = self.resource(kind), self._engine.name
+        version = write.body["metadata"]["resourceVersion"]
+        if write.method == "delete":
+            stored = self._delete(resource, child, write.body)
+        elif write.method == "create":
+            stored = resource.create(write.body, field_manager=manager)
+        elif write.method == "patch":
+            stored = resource.patch(child.key, write.body, field_manager=manager)
+        else:
+            # An apply always rejects unknown fields. Field validation would only add a check for duplicate keys, which
+            # we cannot have, and makes the server parse the body twice.
+            stored = resource.apply(write.body, field_manager=manager, force=True, field_validation="Ignore")
+        if write.method == "delete" or stored is None or stored.resource_version != version:
+            self._report(child, write)
+        return stored
+
+    def change(self, child: Object, decide: Callable[[Object], Write | None]) -> Object | None:
+        """Send the deletion or patch that `decide` returns for `child`, or for a newer state. Return what is left."""
+
+        def write(current: Object | None) -> Object | None:
+            if current is None or current.uid != child.uid:
+                return None
+            planned = decide(current)
+            return current if planned is None else self.send(kind, ChildId.of(child), planned)
+
+        kind = child.api_version, child.kind
+        return write_checked(self.resource(kind), child.key, child, write)
+
+    def expect_deletion(self, child: Object) -> None:
+        """Poll for a terminating child if the cache does not select it, because we get no event when it is gone."""
+        if not self._engine.kinds[child.api_version, child.kind].cache.selects(child):
+            self.owner.delays.append(_UNWATCHED_SECONDS)
+
+    def _delete(self, resource: Resource, child: ChildId, body: Json) -> Object | None:
+        uid, version = body["metadata"]["uid"], body["metadata"]["resourceVersion"]
+        left = resource.delete(child.key, uid=uid, resource_version=version, propagation=body["propagation"])
+        return left if left is not None and is_held(left) else None
+
+    def _report(self, child: ChildId, write: Write) -> None:
+        self.owner.log(logging.INFO, "%s %s (%s)", write.verb, child, write.cause)
+        if write.method == "delete":
+            message = f"deleted {child} ({write.cause})"
+            self._attempt.recorder.event(self.owner.obj, "Normal", "ChildDeleted", message, log=False)

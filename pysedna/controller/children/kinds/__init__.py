@@ -1,0 +1,22 @@
+"""The kinds of children that have rules of their own, one module each. `rules.KindRules` is their interface.
+
+The rest of the package `children` calls that interface, and does not know which kinds are special.
+"""
+
+from collections.abc import Mapping
+
+from pysedna.controller.children.kinds.job import JobRules
+from pysedna.controller.children.kinds.rules import KindRules
+from pysedna.controller.children.kinds.secret import SecretRules
+from pysedna.controller.children.kinds.stateful_set import StatefulSetRules
+
+SPECIAL_KINDS: Mapping[tuple[str, str], type[KindRules]] = {
+    ("", "Secret"): SecretRules,
+    ("apps", "StatefulSet"): StatefulSetRules,
+    ("batch", "Job"): JobRules,
+}
+
+
+def rules_for(group: str, kind: str) -> type[KindRules]:
+    """Return the rules for a kind of children."""
+    return SPECIAL_KINDS.get((group, kind), KindRules)

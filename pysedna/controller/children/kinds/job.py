@@ -1,0 +1,130 @@
+"""`JobRules`: keeps a completed Job from running again after it has been deleted.
+
+An annotation of the owner records the Jobs that have completed. A Job with ttlSecondsAfterFinished could finish and
+disappear while the operator is down, and we would run it again. So we set the TTL only after recording the Job. A
+failed Job is not recorded: it stays, and deleting it is the way to try again.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Collection, Mapping, Sequence
+from functools import lru_cache
+from typing import NamedTuple
+
+import msgspec
+
+from informers import Json, Object
+from pysedna.controller.children import marks, plan
+from pysedna.controller.children.desired import Desired
+from pysedna.controller.children.kinds.rules import KindRules
+from pysedna.controller.children.marks import Relation
+from pysedna.controller.children.pause import is_paused
+from pysedna.controller.children.plan import Write
+from pysedna.controller.children.result import Outcome
+from pysedna.controller.loop.watches import Owns
+
+_TTL = "ttlSecondsAfterFinished"
+_WITHHELD = "pysedna.io/ttl-seconds-after-finished"
+
+
+class CompletedJob(NamedTuple):
+    """An entry of the record. `digest` tells two runs under the same name apart."""
+
+    digest: str
+    uid: str
+
+
+class JobRules(KindRules):
+    """Records completed Jobs, does not create them again, and withholds their TTL until they are recorded."""
+
+    record_prefix = marks.COMPLETED
+
+    @staticmethod
+    def annotates_owner(owns: Owns) -> bool:
+        """See `KindRules`."""
+        return True
+
+    @staticmethod
+    def normalize(manifest: Json) -> None:
+        """Move the TTL of a Job into an annotation."""
+        if isinstance(spec := manifest.get("spec"), dict) and _TTL in spec:
+            manifest["metadata"].setdefault("annotations", {})[_WITHHELD] = str(spec.pop(_TTL))
+
+    def before_stage(self, stored: Sequence[tuple[Desired, Object]]) -> None:
+        """Record the Jobs that have completed, all in one write."""
+        completed = {
+            str(job.key): CompletedJob(self._run_digest(child), job.uid)
+            for child, job in stored
+            if self._has_completed(child, job)
+        }
+        self._write_record({**self._record(), **completed})
+
+    def next_write(self, child: Desired, stored: Object | None) -> Write | None:
+        """Do not create a Job that has completed, and give an existing Job its TTL when that is safe."""
+        if stored is None:
+            return None if self._recorded(child) else super().next_write(child, None)
+        return super().next_write(child, stored) or self._release_ttl(child, stored)
+
+    def stand_in(self, child: Desired) -> Object | None:
+        """Return a Job with the status Complete in place of a completed Job that no longer exists."""
+        if (completed := self._recorded(child)) is None:
+            return child.read
+        metadata = child.manifest["metadata"] | {"uid": completed.uid}
+        status = {"succeeded": 1, "conditions": [{"type": "Complete", "status": "True"}]}
+        return Object.from_dict(child.manifest | {"metadata": metadata, "status": status})
+
+    def after_prune(self, outcomes: Collection[Outcome]) -> None:
+        """Forget the completed Jobs that are no longer desired, so that they run if they are desired again."""
+        desired = {str(outcome.id.key) for outcome in outcomes}
+        self._write_record({key: job for key, job in self._record().items() if key in desired})
+
+    def _has_completed(self, child: Desired, job: Object) -> bool:
+        """Whether `job` is the run that `child` asks for, and has completed."""
+        if child.read or marks.relation(job, self._owner.latest) is not Relation.OWN:
+            return False
+        is_current = not child.owns.update or job.annotations.get(marks.DIGEST) == child.digest
+        return is_current and _has_ended(job, "Complete")
+
+    def _release_ttl(self, child: Desired, job: Object) -> Write | None:
+        is_safe = _has_ended(job, "Complete", "Failed") if child.read else self._recorded(child)
+        if not is_safe or job.deletion_timestamp is not None or is_paused(job):
+            return None
+        seconds = job.annotations.get(_WITHHELD, "")
+        if not seconds.isdecimal() or job["spec"].get(_TTL) == int(seconds):
+            return None
+        body = {"metadata": plan.preconditions(job), "spec": {_TTL: int(seconds)}}
+        return Write("patch", body, "updated", f"it has finished, so it gets its {_TTL}")
+
+    def _run_digest(self, child: Desired) -> str:
+        """Return a digest of the owner's uid and, unless the Job is never updated, of the spec of its pod."""
+        pod = (child.manifest.get("spec") or {}).get("template", {}).get("spec") if child.owns.update else None
+        return hashlib.sha256(msgspec.json.encode([self._owner.obj.uid, pod], order="sorted")).hexdigest()[:16]
+
+    def _recorded(self, child: Desired) -> CompletedJob | None:
+        """Return the entry for `child`, if this very run has completed."""
+        completed = self._record().get(str(child.id.key))
+        return completed if completed and completed.digest == self._run_digest(child) else None
+
+    def _record(self) -> Mapping[str, CompletedJob]:
+        """Return the completed Jobs of the owner, by key."""
+        return _decode(self._owner.obj.annotations.get(self.record_prefix + self._owner.engine.name, "{}"))
+
+    def _write_record(self, record: Mapping[str, CompletedJob]) -> None:
+        if record != self._record():
+            text = msgspec.json.encode(record, order="sorted").decode() if record else ""
+            self._owner.annotate(self.record_prefix + self._owner.engine.name, text)
+
+
+def _has_ended(job: Object, *outcomes: str) -> bool:
+    """Whether `job` has one of these conditions: "Complete" or "Failed"."""
+    conditions = (job.get("status") or {}).get("conditions") or ()
+    return any(condition.get("type") in outcomes and condition.get("status") == "True" for condition in conditions)
+
+
+@lru_cache(maxsize=16)  # a reconcile asks for each of its Jobs
+def _decode(text: str) -> Mapping[str, CompletedJob]:
+    try:
+        return msgspec.json.decode(text, type=dict[str, CompletedJob])
+    except msgspec.DecodeError:
+        return {}
