@@ -449,7 +449,7 @@ class Manager(Declarations):
             run_all=self._lifecycle.requests.run_all,
             **keywords,
         )
-        self.runtime.threads += self._controllers[name].status().workers
+        self.runtime.threads += options.get("workers") or 1
         self._permits.append(partial(controller_permits, own, others, owns))
         return self._controllers[name]
 
