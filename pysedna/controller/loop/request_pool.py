@@ -1,23 +1,32 @@
-"""Sends the independent requests of a reconcile side by side, so that they wait for the network together."""
+"""Sends the independent requests of a reconcile side by side, so that they wait for the network together.
+
+The requests form one list of tasks. The thread of the reconcile takes tasks from that list until it is empty, and asks
+the pool for helpers that do the same. If all helpers are busy, the reconcile does all its tasks itself, so it never
+waits for another reconcile.
+
+Helpers save time only while a request waits for the network. If the server answers within a few milliseconds and other
+reconciles are sending requests too, CPU time is the limit, and switching threads would cost more of it. A reconcile
+then asks for no helpers.
+"""
 
 from __future__ import annotations
 
 import math
 import threading
 import time
+from collections import deque
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import suppress
 from contextvars import copy_context
-from functools import partial
 
 Task = Callable[[], None]
 RunAll = Callable[[Sequence[Task]], None]
 """Calls tasks in any order. When it returns or raises, none of them is running."""
 
 THREADS = 16
-_NEAR = 0.005  # seconds; a server that answers this fast makes CPU time the limit, which other threads would add to
-_NEAR_FOR = 1.0  # seconds for which one such answer counts
+_FAST = 0.005  # seconds; a request that takes less shows that the server answers fast
+_FAST_FOR = 1.0  # seconds for which one such request counts
 
 
 def one_by_one(tasks: Sequence[Task]) -> None:
@@ -32,48 +41,48 @@ class RequestPool:
     def __init__(self, name: str, now: Callable[[], float] = time.monotonic) -> None:
         self._threads = ThreadPoolExecutor(THREADS, thread_name_prefix=f"{name}-request")
         self._now = now
-        self._callers: set[int] = set()
-        self._near_until = -math.inf
+        self._callers: set[int] = set()  # the threads that are in `run_all`
+        self._fast_until = -math.inf
 
     def run_all(self, tasks: Sequence[Task]) -> None:
-        """A `RunAll`. The caller runs the tasks that no thread has begun, so it never waits for other reconciles.
-
-        It runs all of them if the server is near, and other reconciles keep it busy anyway.
-        """
+        """A `RunAll`. If a task raises, the tasks that have not begun are dropped."""
         if not tasks:
             return
-        is_saturated = bool(self._callers) and self._now() < self._near_until
+        is_limited_by_cpu = bool(self._callers) and self._now() < self._fast_until
+        remaining = deque(tasks)
         self._callers.add(threading.get_ident())
+        helpers = self._ask_for_helpers(remaining, 0 if is_limited_by_cpu else min(len(tasks) - 1, THREADS))
         try:
-            if is_saturated:
-                one_by_one([partial(self._timed, task) for task in tasks])
-            else:
-                self._side_by_side(tasks)
+            self._work_off(remaining)
         finally:
+            if working := [helper for helper in helpers if not helper.cancel()]:
+                wait(working)
             self._callers.discard(threading.get_ident())
+        for helper in working:
+            helper.result()  # raises what its task has raised
 
-    def _timed(self, task: Task) -> None:
-        began = self._now()
-        task()
-        if (ended := self._now()) - began < _NEAR:
-            self._near_until = ended + _NEAR_FOR
-
-    def _side_by_side(self, tasks: Sequence[Task]) -> None:
-        futures: list[Future[None]] = []
+    def _ask_for_helpers(self, remaining: deque[Task], count: int) -> list[Future[None]]:
+        helpers = []
         with suppress(RuntimeError):  # the pool is closed
-            for task in tasks[1:]:
-                futures.append(self._threads.submit(copy_context().run, task))  # with the span of the reconcile
-        try:
-            one_by_one([partial(self._timed, tasks[0]), *tasks[1 + len(futures) :]])
-            for task, future in zip(tasks[1:], futures, strict=False):
-                if future.cancel():
-                    task()
-        finally:
-            begun = [future for future in futures if not future.cancel()]
-            if not all(future.done() for future in begun):
-                wait(begun)
-        for future in begun:
-            future.result()
+            for _ in range(count):
+                # The copied context carries the reconcile's tracing span to the helper.
+                helpers.append(self._threads.submit(copy_context().run, self._work_off, remaining))
+        return helpers
+
+    def _work_off(self, remaining: deque[Task]) -> None:
+        while True:
+            try:
+                task = remaining.popleft()
+            except IndexError:
+                return
+            began = self._now()
+            try:
+                task()
+            except BaseException:
+                remaining.clear()
+                raise
+            if (ended := self._now()) - began < _FAST:
+                self._fast_until = ended + _FAST_FOR
 
     def close(self, *, wait: bool) -> None:
         """End the threads. With `wait`, block until their requests have ended."""
