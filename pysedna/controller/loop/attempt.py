@@ -1,12 +1,14 @@
 """`Attempt`: what a controller provides for one reconcile. `Context` is the part of it that users see.
 
-Its client limits each request to the time left and refuses to send any once the reconcile may no longer act: after its
-deadline, or when the manager no longer leads.
+An attempt wraps the manager's client in a `GuardedBackend`, which keeps three promises:
+
+- No request outlasts the reconcile's deadline, and none is sent once the manager no longer leads. See `Guard`.
+- The controller learns of each write, so that the key's next reconcile can wait until the caches show the write.
+- When the reconcile has ended, none of its writes is still under way. See `Attempt.close`.
 """
 
 from __future__ import annotations
 
-import copy
 import logging
 import math
 import threading
@@ -19,7 +21,7 @@ from informers import ObjectKey
 from informers.record import EventRecorder
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.loop.caches import Cache, CachedReader
-from pysedna.controller.loop.guarded_backend import GuardedBackend, OnWrite, WritesInFlight
+from pysedna.controller.loop.guarded_backend import Guard, GuardedBackend, OnWrite, WritesInFlight
 from pysedna.controller.loop.request_pool import RunAll, one_by_one
 from workqueue import Clock, MonotonicClock
 
@@ -78,26 +80,26 @@ class Attempt:
     def __post_init__(self) -> None:
         self.resync_within = math.inf
         """Seconds until the key is due again. Unlike a `requeue_after`, the next reconcile cancels it."""
+        self._guard = Guard(self.clock, self.deadline, self.gate, self.log)
         self._writes = WritesInFlight()
         self.reader = CachedReader(self.caches, self.unguarded)
         self.seen_secrets = self.reader.seen_secrets
 
-    # Created on first use: many reconciles need no client, and it forms a reference cycle with the attempt.
-    @cached_property
+    @cached_property  # many reconciles need no client
     def client(self) -> Client:
         """See `Context.client`."""
-        return self.unguarded.wrap(
-            lambda backend: GuardedBackend(backend, self, self._writes, self.on_write, self.reader)
-        )
+        return self._client_with(self._guard)
 
     def client_for(self, seconds: float) -> Client:
-        """Return `client` with at least `seconds` left even after the deadline, to report a timeout."""
+        """Return a client that has at least `seconds` left, so that a reconcile can report its own timeout."""
         if self.deadline is None:
             return self.client
-        extended = copy.copy(self)
-        extended.deadline = max(self.deadline, self.clock.now() + seconds)
-        vars(extended).pop("client", None)
-        return extended.client
+        return self._client_with(self._guard._replace(deadline=max(self.deadline, self.clock.now() + seconds)))
+
+    def _client_with(self, guard: Guard) -> Client:
+        return self.unguarded.wrap(
+            lambda backend: GuardedBackend(backend, guard, self._writes, self.on_write, self.reader)
+        )
 
     def close(self) -> None:
         """Refuse further writes, and block until those under way have returned. Called after the reconcile.
@@ -108,19 +110,10 @@ class Attempt:
 
     def remaining(self) -> float | None:
         """See `Context.remaining`."""
-        return None if self.deadline is None else max(0.0, self.deadline - self.clock.now())
+        return self._guard.remaining()
 
     def check(self) -> None:
-        """See `Context.check`."""
+        """See `Context.check`. The client ignores that the manager is stopping, so a reconcile can finish its work."""
         if self.stop.is_set():
             raise Cancelled("the manager is stopping")
-        self.check_may_act()
-
-    def check_may_act(self) -> None:
-        """Like `check`, but ignore that the manager is stopping, since a reconcile may finish what it began.
-
-        The client calls this before each request.
-        """
-        if self.remaining() == 0.0:
-            raise Cancelled("the reconcile has exceeded its timeout", timed_out=True)
-        self.gate()
+        self._guard.check_may_act()

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import logging
 import threading
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import nullcontext
-from typing import Any, Protocol
+from typing import Any, NamedTuple, Protocol
 
 import msgspec
 
@@ -15,6 +15,7 @@ from informers.objects import FieldCache
 from informers.rest import Backend, Command, ObjectDecoder, Request
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.loop.caches import CachedReader
+from workqueue import Clock
 
 _decode = ObjectDecoder(cache=FieldCache(1 << 16)).object  # each response is read only at once
 
@@ -25,13 +26,23 @@ class OnWrite(Protocol):
     def __call__(self, kind: tuple[str, str], target: ObjectKey, stored: Object | None, *, uid: str = "") -> None: ...
 
 
-class Guard(Protocol):
-    """What the backend needs of an `Attempt`."""
+class Guard(NamedTuple):
+    """Decides whether a reconcile may still send a request. The fields are described in `Context`."""
 
+    clock: Clock
+    deadline: float | None
+    gate: Callable[[], None]
     log: logging.Logger | logging.LoggerAdapter[Any]
 
-    def remaining(self) -> float | None: ...
-    def check_may_act(self) -> None: ...
+    def remaining(self) -> float | None:
+        """Return the seconds until the deadline, at least 0; None if there is no deadline."""
+        return None if self.deadline is None else max(0.0, self.deadline - self.clock.now())
+
+    def check_may_act(self) -> None:
+        """Raise if the deadline has passed, or if the gate is closed because the manager no longer leads."""
+        if self.remaining() == 0.0:
+            raise Cancelled("the reconcile has exceeded its timeout", timed_out=True)
+        self.gate()
 
 
 class WritesInFlight:
