@@ -119,3 +119,16 @@ def test_each_package_is_typed_and_has_one_error_base(package: str) -> None:
     if package == "pysedna":
         return  # its subpackages have an errors module each
     assert f"{package}.errors" in MODULES
+
+
+def test_no_module_sets_a_private_attribute_that_its_own_classes_do_not_define() -> None:
+    wrong = []
+    for module, path in MODULES.items():
+        stored = [
+            (ast.unparse(node.value), node.attr)
+            for node in ast.walk(ast.parse(path.read_text()))
+            if isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store) and re.match("_[a-z]", node.attr)
+        ]
+        own = {name for target, name in stored if target == "self"}
+        wrong += [f"{module} sets {target}.{name}" for target, name in stored if name not in own]
+    assert wrong == []
