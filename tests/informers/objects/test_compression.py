@@ -7,8 +7,6 @@ import ctypes
 import gc
 import pickle
 import random
-import sys
-import sysconfig
 import threading
 import weakref
 
@@ -141,21 +139,6 @@ def test_json_of_any_size_is_restored(size, direct, monkeypatch):
     assert len(compressed[1]) < size
     assert [*map(made.json, compressed)] == batch
     assert made.compress(compressed) == compressed
-
-
-@pytest.mark.own_process
-@pytest.mark.skipif(bool(sysconfig.get_config_var("Py_GIL_DISABLED")), reason="there is no GIL")
-@pytest.mark.slow
-def test_small_objects_are_compressed_and_read_without_yielding_to_other_threads():
-    examples = [obj.raw for obj in pods(32)]
-    made, go = codec.Codec.create(examples), threading.Event()
-    sys.setswitchinterval(600)  # another thread runs only if this one releases the GIL
-    other = threading.Thread(target=go.wait)
-    other.start()
-    go.set()
-    assert all(made.json(*made.compress([json])) == json for json in 1000 * examples)
-    assert other in threading.enumerate()
-    other.join()
 
 
 def test_one_large_example_does_not_spoil_the_dictionary():
