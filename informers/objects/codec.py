@@ -11,7 +11,6 @@ import sys
 from collections.abc import Sequence
 from typing import Any
 
-from informers.objects.direct_zstd import DirectZstd
 from workqueue.fork import after_fork
 
 zstd: Any = None
@@ -31,13 +30,12 @@ _LEVEL = 1  # higher levels take longer and save nothing
 class Codec:
     """Compresses JSON objects with a dictionary. Thread-safe."""
 
-    __slots__ = ("__weakref__", "_compress", "_dictionary", "_direct")
+    __slots__ = ("__weakref__", "_compress", "_dictionary")
 
     def __init__(self, dictionary: Any) -> None:
         compressor = zstd.ZstdCompressor(_LEVEL, zstd_dict=dictionary)
         self._compress = compressor.compress
         self._dictionary = dictionary
-        self._direct = DirectZstd.create(dictionary.dict_content, _LEVEL)
         after_fork(self, Codec._after_fork)
 
     def _after_fork(self) -> None:
@@ -60,21 +58,15 @@ class Codec:
 
     def compress(self, documents: Sequence[bytes]) -> list[bytes]:
         """Return each JSON object compressed, or unchanged if it would not shrink or is compressed already."""
-        frames = self._direct.compress(documents) if self._direct else [None] * len(documents)
         results = []
-        for json, frame in zip(documents, frames, strict=True):
-            compressed = frame or self._compress(json, zstd.ZstdCompressor.FLUSH_FRAME)
+        for json in documents:
+            compressed = self._compress(json, zstd.ZstdCompressor.FLUSH_FRAME)
             results.append(compressed if len(compressed) < len(json) and is_json(json) else json)
         return results
 
     def json(self, data: bytes) -> bytes:
         """Return the JSON for which `compress` returned `data`."""
-        if is_json(data):
-            return data
-        json = self._direct.decompress(data) if self._direct else None
-        if json is None:
-            json = zstd.ZstdDecompressor(self._dictionary).decompress(data)
-        return json
+        return data if is_json(data) else bytes(zstd.ZstdDecompressor(self._dictionary).decompress(data))
 
 
 def is_json(data: bytes) -> bool:
