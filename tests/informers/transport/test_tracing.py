@@ -1,5 +1,7 @@
 """The OpenTelemetry spans of requests."""
 
+import threading
+
 import pytest
 from opentelemetry import trace
 from opentelemetry.sdk.trace import TracerProvider
@@ -15,7 +17,11 @@ def spans(monkeypatch):
     """Returns the spans that have ended. The global provider can be set only once, so its getter is replaced."""
     exporter, provider = InMemorySpanExporter(), TracerProvider(shutdown_on_exit=False)
     provider.add_span_processor(SimpleSpanProcessor(exporter))
-    monkeypatch.setattr(trace, "get_tracer_provider", lambda: provider)
+    # A cluster that other tests share may run controllers in this process, and their spans are not wanted here.
+    thread, other = threading.current_thread(), trace.NoOpTracerProvider()
+    monkeypatch.setattr(
+        trace, "get_tracer_provider", lambda: provider if threading.current_thread() is thread else other
+    )
     return exporter.get_finished_spans
 
 
