@@ -1,18 +1,19 @@
-"""`apply_children(check=False)`: a refused write is a result, and has a backoff of its own."""
+"""A write of a child that fails: it is raised, or with `check=False` returned and given a backoff of its own."""
 
 from collections.abc import Callable
 from typing import Any
 
 import pytest
 
-from informers import ForbiddenError, Object, ObjectKey
+from informers import ConflictError, ForbiddenError, Object, ObjectKey
 from informers.errors import RequestTimeout
-from pysedna.controller import Context, FailedWrite, TemporaryError
+from pysedna.controller import Cancelled, Context, FailedWrite, TemporaryError
 from pysedna.controller.children.marks import ChildId, Owner
 from pysedna.controller.children.retries import Request, Retries
 from pysedna.controller.loop.request_pool import one_by_one
 from pysedna.testing import FakeClient
-from tests.controller.children.apps import APP, MAP, SECRET, App, Json, child
+from tests.controller.children.apps import APP, MAP, SECRET, App, Json, child, condition, naming
+from tests.controller.children.program import Programs
 from workqueue.testing import FakeClock
 
 A: Request = ("create", ChildId("", "Pod", ObjectKey("default", "a")))
@@ -111,3 +112,73 @@ def test_an_owner_waits_for_a_refused_deletion_even_if_finalize_does_not_check()
     with pytest.raises(ForbiddenError):
         app.reconcile(apply, (role["apiVersion"], role["kind"]), MAP, finalize=apply)
     assert app.get().finalizers
+
+
+def test_a_failure_that_was_raised_is_retried_by_the_next_reconcile_without_a_backoff_of_its_own() -> None:
+    client = FakeClient(kinds=[APP])
+    app = App(client)
+    client.fail_next("patch", "ConfigMap", ForbiddenError("no"))
+    with Programs(client) as programs:
+        programs.start(APP, naming([child(MAP)]), owns=[MAP])
+        programs.settle()
+        programs.settle(0.01)
+    assert app.get(MAP) is not None
+
+
+def test_a_call_that_checks_does_not_raise_the_failure_of_an_earlier_call_that_did_not() -> None:
+    client = FakeClient(kinds=[APP])
+    app, returned = App(client), []
+
+    def reconcile(obj: Json, context: Context) -> None:
+        context.apply_children([child(SECRET)], prune=False, check=False)
+        returned.append(context.apply_children([child(MAP)]))
+
+    client.fail_next("patch", "Secret", ForbiddenError("exceeded quota"))
+    with pytest.raises(TemporaryError, match="exceeded quota"):
+        app.reconcile(reconcile, SECRET, MAP)
+    assert returned
+
+
+def test_a_slow_rejection_does_not_postpone_the_other_writes() -> None:
+    clock, sent = FakeClock(), []
+
+    def reject_slowly() -> None:
+        clock.advance(5)
+        raise ForbiddenError("denied by a webhook")
+
+    Retries(clock).send(owner(), {A: reject_slowly, B: lambda: sent.append(B)}, one_by_one)
+    assert sent == [B]
+
+
+@pytest.mark.parametrize("check", [True, False])
+def test_a_creation_that_has_lost_the_race_for_a_quota_is_sent_again_at_once(check: bool) -> None:
+    client = FakeClient(kinds=[APP])
+    app = App(client)
+    client.fail_next("patch", "ConfigMap", ConflictError('Operation cannot be fulfilled on resourcequotas "all"'))
+    app.reconcile(lambda obj, context: context.apply_children([child(MAP)], check=check) and None, MAP)
+    assert app.get(MAP) is not None
+
+
+def test_ready_reports_a_creation_that_admission_rejects_with_a_conflict() -> None:
+    client = FakeClient(kinds=[APP])
+    app = App(client)
+    client.fail_next("patch", "ConfigMap", ConflictError("the host name is taken"))
+    with pytest.raises(ConflictError):
+        app.apply([child(MAP)])
+    assert "the host name is taken" in condition(app.get())["message"]
+
+
+@pytest.mark.parametrize("check", [True, False])
+def test_an_edit_of_an_outdated_child_cancels_the_reconcile_and_prunes_nothing(check: bool) -> None:
+    app = App(FakeClient(kinds=[APP]))
+    app.apply([child(MAP), child(MAP, "other")])
+
+    def reconcile(obj: Json, context: Context) -> None:
+        edited = context.children(MAP)[0].to_dict() | {"data": {"by": "the function"}}
+        app.edit(MAP, {"data": {"by": "someone else"}})
+        context.apply_children([edited], check=check)
+
+    with pytest.raises(Cancelled):
+        app.reconcile(reconcile, MAP)
+    assert app.get(MAP)["data"] == {"by": "someone else"}
+    assert app.get(MAP, "other") is not None

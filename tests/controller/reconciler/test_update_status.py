@@ -5,9 +5,9 @@ from typing import Any
 import pytest
 
 from informers import ConflictError
-from pysedna.controller import Cancelled, Context
+from pysedna.controller import Cancelled, Context, Owns
 from pysedna.testing import FakeClient
-from tests.controller.children.apps import APP, App, Json
+from tests.controller.children.apps import APP, SECRET, App, Json, child, definition
 
 
 @pytest.fixture
@@ -65,3 +65,21 @@ def test_conflicts_without_end_fail_the_reconcile(app: App, client: FakeClient) 
     client.fail_next("patch", "App", ConflictError("busy"), times=99)
     with pytest.raises(ConflictError):
         app.reconcile(reconcile, report_status=False)
+
+
+@pytest.mark.parametrize("subresource", [True, False])
+def test_the_writes_of_one_reconcile_do_not_conflict_with_each_other(subresource: bool) -> None:
+    client = FakeClient(kinds=[definition(subresource=subresource)])
+    app = App(client)
+
+    def reconcile(obj: Json, context: Context) -> None:
+        obj["status"]["step"] = 1
+        context.save_status()
+        context.apply_children([child(SECRET)])  # records the Secret in an annotation of the owner
+        assert context.update_status(count)
+        obj["status"]["step"] = 2
+
+    client.clear_actions()
+    app.reconcile(reconcile, Owns(SECRET, update=False))
+    assert [action.verb for action in client.actions if action.kind == "App"].count("patch") == 4
+    assert app.get().to_dict()["status"].items() >= {"step": 2, "count": 1}.items()
