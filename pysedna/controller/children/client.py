@@ -36,6 +36,7 @@ class ChildClient:
 
     def send(self, kind: tuple[str, str], child: ChildId, write: Write) -> Object | None:
         """Send one write, and return the child as the server has stored it; None if the child is gone."""
+        self.owner.check_not_deleted_meanwhile()
         resource, manager = self.resource(kind), self._engine.name
         version = write.body["metadata"]["resourceVersion"]
         if write.method == "delete":

@@ -58,6 +58,15 @@ class OwnerHandle:
         live = get_live(self.resource(client), self.obj.key)
         return live if live is not None and live.uid == self.obj.uid else None
 
+    def check_not_deleted_meanwhile(self) -> None:
+        """Raise Cancelled if a write of this reconcile has shown that the deletion of the owner has begun.
+
+        The function has computed its children for a living owner. They may have been orphaned since, and then they
+        must not be changed or deleted any more. The next reconcile finalizes the owner instead.
+        """
+        if self.latest.is_deleted and not self._was_deleted_at_start:
+            raise Cancelled("the object has been deleted")
+
     def refresh(self, client: Client | None = None) -> bool:
         """Replace `latest` with the version on the server, after a conflict. Return False if the owner is gone."""
         with self._lock:
@@ -114,8 +123,7 @@ class OwnerHandle:
         """
 
         def plan(obj: Object) -> Json | None:
-            if obj.deletion_timestamp is not None and not self._was_deleted_at_start:
-                raise Cancelled("the object has been deleted")
+            self.check_not_deleted_meanwhile()
             others = [name for name in obj.finalizers if name != finalizer and name not in replacing]
             return _finalizers_patch(obj, [*others, finalizer])
 

@@ -51,6 +51,7 @@ class Finalization:
 
     def _delete_children(self, seen: Policy | None) -> Verdict | None:
         """Delete what cannot be left to the garbage collector. Return a verdict if we have to wait for a child."""
+        self._owner.check_not_deleted_meanwhile()
         # An opt-out may have been undone while `finalize` was running. Ask the server before we delete children.
         live = None if self._owner.latest.is_deleted else self._owner.read_live()
         if live is not None and self._spec.is_managed(live):

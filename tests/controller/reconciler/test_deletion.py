@@ -7,7 +7,7 @@ import pytest
 import time_machine
 
 from informers import Event, EventType, Object, Reason, RequestTimeout
-from pysedna.controller import Context, Owns, Result
+from pysedna.controller import Cancelled, Context, Owns, Result
 from pysedna.controller.children import propagation
 from pysedna.controller.children.marks import CONTROLLER, PROPAGATION, Owner
 from pysedna.testing import FakeClient
@@ -202,3 +202,25 @@ def test_removing_the_label_releases_a_child_that_is_no_longer_desired(app: App,
     app.edit(APP, {"spec": {"empty": True}})
     programs.settle()
     assert app.get(MAP) is not None
+
+
+@pytest.mark.parametrize("first_write", ["status", "annotation"])
+def test_a_reconcile_that_learns_of_the_deletion_from_its_own_write_leaves_the_orphans_alone(first_write: str) -> None:
+    app, secret = App(FakeClient(kinds=[definition()])), ("v1", "Secret")
+    owns = Owns(JOB, replace=True), Owns(secret, update=False)
+    app.reconcile(naming([job()]), *owns, finalize=lambda obj, context: None)
+    before = app.get(JOB).uid
+
+    def reconcile(obj: Json, context: Context) -> None:
+        app.client.resource(APP).delete(app.key, propagation="Orphan")
+        app.edit(JOB, {"metadata": {"ownerReferences": None}})  # as the garbage collector does
+        if first_write == "status":
+            obj["status"]["step"] = 1
+            context.save_status()
+        else:
+            context.apply_children([child(secret)], prune=False)
+        context.apply_children([job("migrate:2")])
+
+    with pytest.raises(Cancelled):
+        app.reconcile(reconcile, *owns, finalize=lambda obj, context: None)
+    assert app.get(JOB).uid == before
