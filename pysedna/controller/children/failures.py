@@ -3,11 +3,11 @@
 Every write and every deletion of a child is sent through `WriteFailures.send`. If one fails, the others go on. The
 failure is collected, and that write gets a backoff of its own, see `retries`.
 
-Who retries a failed write depends on who gets the failure:
+With ``check=False`` the function gets the failures as values; otherwise `escalate` raises the first of them. Who
+retries the write depends on how the reconcile ends:
 
-- With ``check=False``, the function gets it as a value. The write waits for its own backoff, and the reconcile is
-  requeued for that time.
-- Otherwise `escalate` raises it. The controller then retries the whole reconcile, so the write's own backoff ends.
+- If the reconcile returns, the write waits for its own backoff, and the reconcile is requeued for that time.
+- If the reconcile raises, the controller retries all of it. So the backoff of each escalated write ends.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from pysedna.controller.loop.request_pool import Task
 class _Pending(NamedTuple):
     write: FailedWrite
     delay: float  # seconds until the write is sent again
-    error: Exception | None  # None if this reconcile has not sent the write
+    error: Exception | None  # None if this reconcile has not sent the write, or has raised the error
 
 
 class WriteFailures:
@@ -34,6 +34,7 @@ class WriteFailures:
         """Whether the function's last call of `Context.apply_children` has asked for failures as values."""
         self._owner, self._retries = owner, retries
         self._pending: dict[Request, _Pending] = {}
+        self._escalated: list[Request] = []
 
     @property
     def errors(self) -> list[Exception]:
@@ -42,7 +43,7 @@ class WriteFailures:
 
     @property
     def delays(self) -> list[float]:
-        """For each failed write that was not escalated, the seconds until the write is due again."""
+        """For each failed write, the seconds until the write is due again."""
         return [each.delay for each in self._pending.values()]
 
     def send(self, writes: Mapping[Request, Task]) -> dict[Request, FailedWrite]:
@@ -54,9 +55,17 @@ class WriteFailures:
         return failed
 
     def escalate(self, failed: Collection[FailedWrite]) -> None:
-        """Raise the first error of these writes, if there is one, and leave their retry to the controller."""
-        requests = [request for request, each in self._pending.items() if each.write in failed] if failed else []
-        for request in requests:
+        """Raise the first error of these writes, if there is one."""
+        if failed and (requests := [request for request, each in self._pending.items() if each.write in failed]):
+            self._escalated += requests
+            self._pending |= {request: self._pending[request]._replace(error=None) for request in requests}
+            raise self._pending[requests[0]].write.error.with_traceback(None)
+
+    def has_escalated(self, error: BaseException) -> bool:
+        """Whether `escalate` has raised `error`."""
+        return any(self._pending[request].write.error is error for request in self._escalated)
+
+    def leave_to_controller(self) -> None:
+        """End the backoff of the escalated writes, because the reconcile has raised and will be retried."""
+        for request in self._escalated:
             self._retries.end_backoff(request)
-        if escalated := [self._pending.pop(request) for request in requests]:
-            raise escalated[0].write.error

@@ -68,7 +68,7 @@ class Children:
     reached; `get` returns None then. Iteration yields `informers.Object` values, in the order in which they were given.
 
     :param outcomes: one for each desired child
-    :param failed_writes: with ``check=False``, the writes and deletions that have failed; kept as an attribute
+    :param failed_writes: the writes and deletions that have failed, for ``check=False``; kept as an attribute
     :param dry_run: makes `ready` true, so that the function goes on to its later children
     """
 

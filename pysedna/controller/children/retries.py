@@ -113,8 +113,8 @@ class Retries:
 
     def end_backoff(self, request: Request) -> None:
         """Let a failed write be sent again at once. It keeps its place behind the writes that have waited longer."""
-        last = self._failures[request]
-        self._failures[request] = _Failure(tried=last.tried, due=self._clock.now(), generation=last.generation)
+        if (last := self._failures.get(request)) is not None:
+            self._failures[request] = _Failure(tried=last.tried, due=self._clock.now(), generation=last.generation)
 
     def retain(self, objects: Container[ChildId]) -> None:
         """Forget the writes of all other objects."""

@@ -37,12 +37,13 @@ class ReportFailure:
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
         if isinstance(error, Exception):
+            self._children.failures.leave_to_controller()
             self._report(error)
 
     def _report(self, error: Exception) -> None:
         obj = self._session.baseline.seen
         # The library handles the conflicts of outdated children itself. A conflict that remains is a real rejection.
-        is_rejection = self._children.has_failed_with(error)
+        is_rejection = self._children.failures.has_escalated(error)
         stale = isinstance(error, ConflictError) and not error.has_cause("FieldManagerConflict") and not is_rejection
         is_abandoned = stale or results.decide(error).ending is results.Ending.ABANDONED
         # A conflict or a cancellation is not a failure of the object, so it gets no event and no Ready=False. Still

@@ -1,6 +1,7 @@
 """A write of a child that fails: it is raised, or with `check=False` returned and given a backoff of its own."""
 
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any
 
 import pytest
@@ -182,3 +183,30 @@ def test_an_edit_of_an_outdated_child_cancels_the_reconcile_and_prunes_nothing(c
         app.reconcile(reconcile, MAP)
     assert app.get(MAP)["data"] == {"by": "someone else"}
     assert app.get(MAP, "other") is not None
+
+
+def test_a_failure_that_the_function_catches_is_retried_after_its_backoff() -> None:
+    client = FakeClient(kinds=[APP])
+    app = App(client)
+
+    def reconcile(obj: Json, context: Context) -> None:
+        with suppress(ForbiddenError):
+            context.apply_children([child(MAP)])
+
+    client.fail_next("patch", "ConfigMap", ForbiddenError("no"))
+    with Programs(client) as programs:
+        programs.start(APP, reconcile, owns=[MAP])
+        programs.settle()
+        assert app.get(MAP) is None
+        programs.settle(1)
+    assert app.get(MAP) is not None
+
+
+def test_ready_reports_a_deletion_that_admission_rejects_with_a_conflict() -> None:
+    client = FakeClient(kinds=[APP])
+    app = App(client)
+    app.apply([child(MAP)])
+    client.fail_next("delete", "ConfigMap", ConflictError("it is in use"), times=99)
+    with pytest.raises(ConflictError):
+        app.reconcile(naming([]), MAP)
+    assert "it is in use" in condition(app.get())["message"]
