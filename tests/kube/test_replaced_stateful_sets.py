@@ -16,7 +16,7 @@ import pytest
 
 from informers import ApiError, NotFoundError
 from pysedna.controller import TemporaryError
-from pysedna.controller.children.kinds.stateful_set_plan import CLAIM
+from pysedna.controller.children.kinds.stateful_set.pods import CLAIM
 from pysedna.controller.children.marks import HELD_FOR, PAUSED, REPLICAS
 from pysedna.testing import ControlPlane, reconcile_once
 from tests.controller.children.apps import APP, MAP, POD, STATEFUL_SET, App, Json, child, condition, definition

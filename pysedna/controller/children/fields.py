@@ -51,6 +51,29 @@ def members(value: Json | list[Any], fields: Json) -> list[tuple[Any, str]]:
     return [(value.index(item), member) for member in fields if (item := part_of(value, member)) is not None]
 
 
+def after_apply(stored: Any, manifest: Any, ours: Json, theirs: Json) -> Any:
+    """Return `stored` after a server-side apply of `manifest`, without the defaults.
+
+    :param ours: the fields that the applier manages, as FieldsV1; `theirs` are those of all other managers
+    """
+    known = [member for member in ours | theirs if member != "."]
+    if not known or type(stored) is not type(manifest):
+        return manifest  # a scalar, or a list or map that is replaced whole
+    result = manifest.copy()
+    for step, member in members(manifest, ours | theirs):
+        part = part_of(stored, member)
+        result[step] = after_apply(part, manifest[step], ours.get(member, {}), theirs.get(member, {}))
+    # What the manifest lacks is removed only if nobody but the applier manages it.
+    dropped = [member for member in known if member not in theirs]
+    if isinstance(stored, dict):
+        return {name: value for name, value in stored.items() if f"f:{name}" not in dropped} | result
+    foreign = [part_of(stored, member) for member in theirs if part_of(manifest, member) is None]
+    for position, item in enumerate(stored):
+        if item in foreign:
+            result.insert(position, item)
+    return result
+
+
 def was_created_by(stored: Json, manager: str) -> bool:
     """Whether an apply of `manager` has created the object. In a restored one, that apply is older than the object."""
     entry = _apply_entry(_entries(stored), manager)

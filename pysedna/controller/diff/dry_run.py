@@ -25,7 +25,7 @@ from informers import (
 from informers.rest import Backend, Command, ObjectDecoder, Request, yaml_safe
 from pysedna.controller.children import fields
 from pysedna.controller.children.marks import ChildId
-from pysedna.controller.diff.recording import NEW_VERSION, RecordedObject, Recording, applied
+from pysedna.controller.diff.recording import NEW_VERSION, RecordedObject, Recording
 from pysedna.controller.helpers.changes import merge_patch, rebase
 from pysedna.controller.loop.seen_secrets import SECRET
 
@@ -210,7 +210,7 @@ class DryRunBackend:
             return self._fetch(request, timeout)
         # The writer has reassigned managedFields, so that this apply removes or keeps certain fields. The server has
         # not stored that. So apply it here, and let the server validate the result and add the defaults.
-        patch = merge_patch(before, applied(before, _body(request), ours, fields.of_others(after, manager)))
+        patch = merge_patch(before, fields.after_apply(before, _body(request), ours, fields.of_others(after, manager)))
         request = replace(request, verb="patch", content_type=_MERGE_PATCH, query={"fieldManager": manager})
         return self._fetch(_with_body(request, patch), timeout)
 

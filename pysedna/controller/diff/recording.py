@@ -7,11 +7,9 @@ Secret into a pod template, for example. So its later reads and writes are corre
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import Any
 
 from informers import FieldSelector, Json, LabelSelector, Object, ResourceInfo
 from informers.rest import Request
-from pysedna.controller.children import fields
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.order import CRD, defined_kind
 from pysedna.controller.helpers.changes import rebase
@@ -91,26 +89,3 @@ class Recording:
         """Whether an error is about a missing object that would exist by now, such as a Namespace or a Role."""
         created = [child for child, entry in [*self.entries.items()] if entry.before is None]
         return any(f'"{child.key.name}" not found' in message for child in created)
-
-
-def applied(stored: Any, manifest: Any, ours: Json, theirs: Json) -> Any:
-    """Return `stored` after a server-side apply of `manifest`, without the defaults.
-
-    :param ours: the fields that the applier manages, as FieldsV1; `theirs` are those of all other managers
-    """
-    members = [member for member in ours | theirs if member != "."]
-    if not members or type(stored) is not type(manifest):
-        return manifest  # a scalar, or a list or map that is replaced whole
-    result = manifest.copy()
-    for step, member in fields.members(manifest, ours | theirs):
-        part = fields.part_of(stored, member)
-        result[step] = applied(part, manifest[step], ours.get(member, {}), theirs.get(member, {}))
-    # What the manifest lacks is removed only if nobody but the applier manages it.
-    dropped = [member for member in members if member not in theirs]
-    if isinstance(stored, dict):
-        return {name: value for name, value in stored.items() if f"f:{name}" not in dropped} | result
-    foreign = [fields.part_of(stored, member) for member in theirs if fields.part_of(manifest, member) is None]
-    for position, item in enumerate(stored):
-        if item in foreign:
-            result.insert(position, item)
-    return result

@@ -7,7 +7,7 @@ import pytest
 from informers import Object
 from pysedna.controller import TemporaryError
 from pysedna.controller.children.kinds import rules_for
-from pysedna.controller.children.kinds.stateful_set_plan import CLAIM, shrinkage
+from pysedna.controller.children.kinds.stateful_set.pods import CLAIM, shrinkage
 from pysedna.controller.children.marks import ChildId
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import MAP, STATEFUL_SET, App, Json, child, definition, job, workload

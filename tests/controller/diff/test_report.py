@@ -7,10 +7,11 @@ import pytest
 
 from informers import ObjectKey
 from pysedna.cli.operator.diff import render
+from pysedna.controller.children.fields import after_apply
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.diff.changes import Change, FieldChange, change_of, differences
 from pysedna.controller.diff.effects import Effect, effects
-from pysedna.controller.diff.recording import RecordedObject, applied
+from pysedna.controller.diff.recording import RecordedObject
 from pysedna.controller.diff.report import Preview, group, summarize
 
 KEY = ObjectKey("default", "a")
@@ -70,7 +71,7 @@ def test_an_apply_removes_only_what_nobody_else_manages() -> None:
     a, b = 'k:{"name":"a"}', 'k:{"name":"b"}'
     ours, theirs = {"f:old": {}, "f:env": {a: {".": {}, "f:name": {}, "f:value": {}}}}, {"f:env": {b: {".": {}}}}
     stored, manifest = {"old": 1, "default": 2, "env": [A, B]}, {"env": [{"name": "a"}]}
-    assert applied(stored, manifest, ours, theirs) == {"default": 2, "env": [{"name": "a"}, B]}
+    assert after_apply(stored, manifest, ours, theirs) == {"default": 2, "env": [{"name": "a"}, B]}
 
 
 def shop(name: str, image: str = "db:2", **options: Any) -> Preview:

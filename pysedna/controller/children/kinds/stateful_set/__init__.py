@@ -17,7 +17,7 @@ from informers import ApiError, GroupVersionKind, Json, LabelSelector, Object, O
 from informers.kinds import POD
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.kinds.rules import KindRules
-from pysedna.controller.children.kinds.stateful_set_plan import (
+from pysedna.controller.children.kinds.stateful_set.pods import (
     CLAIM,
     enlarge,
     hold,
