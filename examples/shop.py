@@ -58,5 +58,5 @@ def reconcile(shop: Shop, context: Context) -> None:
 
 def setup(manager: Manager) -> None:
     password = Owns(core.Secret, update=False, keep=True)  # written once, and outlives the Shop as the volume does
-    database, migration = Owns(StatefulSet, replace=True), Owns(Job, replace=True)
-    manager.reconciler(Shop, reconcile, owns=[password, core.Service, database, migration, Deployment])
+    migration = Owns(Job, replace=True)
+    manager.reconciler(Shop, reconcile, owns=[password, core.Service, StatefulSet, migration, Deployment])

@@ -15,7 +15,7 @@ from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.desired import Address, Desired, addresses, desired, references
 from pysedna.controller.children.failures import WriteFailures
 from pysedna.controller.children.kinds import SPECIAL_KINDS, rules_for
-from pysedna.controller.children.kinds.rules import KindRules
+from pysedna.controller.children.kinds.rules import KindRules, Postponed
 from pysedna.controller.children.marks import ChildId, Relation
 from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.order import CRD, Wave, defined_kind, wave_of, waves
@@ -277,7 +277,8 @@ class ChildSet:
         lacks_finalizer = self._engine.finalizer not in owner.obj.finalizers and plan.needs_finalizer(owner, child)
         try:
             is_current = stored is not None and not (
-                rules.next_write(child, stored) or rules.needs_follow_up(child, stored)
+                rules.next_write(rules.keep_stored_values(child, stored), stored)
+                or rules.needs_follow_up(child, stored)
             )
         except OwnershipConflict:
             return True  # the cache may be stale, so let `_converge` check with the server
@@ -314,6 +315,8 @@ class ChildSet:
                 waiting = outcome.waiting or rules.follow_up(child, outcome.stored)
                 if not self._attempt.dry_run:  # nothing that a follow-up waits for can happen in a dry run
                     outcome.waiting = waiting
+        except Postponed as reason:
+            outcome.waiting = str(reason)
         except KindNotFoundError:
             if child.id[:2] not in self._definitions:
                 raise

@@ -6,10 +6,12 @@ import logging
 from collections.abc import Callable
 
 from informers import (
+    ApiError,
     Json,
     Object,
     Resource,
 )
+from pysedna.controller.children import plan
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.owner import OwnerHandle
@@ -37,7 +39,7 @@ class ChildClient:
     def send(self, kind: tuple[str, str], child: ChildId, write: Write) -> Object | None:
         """Send one write, and return the child as the server has stored it; None if the child is gone."""
         self.owner.check_not_deleted_meanwhile()
-        resource, manager = self.resource(kind), self._engine.name
+        resource, manager = self.resource(kind), write.manager or self._engine.name
         version = write.body["metadata"]["resourceVersion"]
         if write.method == "delete":
             stored = self._delete(resource, child, write.body)
@@ -64,6 +66,14 @@ class ChildClient:
 
         kind = child.api_version, child.kind
         return write_checked(self.resource(kind), child.key, child, write)
+
+    def check_creatable(self, kind: tuple[str, str], body: Json) -> None:
+        """Raise if `body` is invalid even for a new object. We never delete a child that we could not create again."""
+        try:
+            self.resource(kind).create(body, dry_run=True)
+        except ApiError as error:
+            if not plan.may_be_name_or_quota_clash(error):
+                raise
 
     def expect_deletion(self, child: Object) -> None:
         """Poll for a terminating child if the cache does not select it, because we get no event when it is gone."""

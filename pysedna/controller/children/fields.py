@@ -63,13 +63,22 @@ def after_apply(stored: Any, manifest: Any, ours: Json, theirs: Json) -> Any:
     for step, member in members(manifest, ours | theirs):
         part = part_of(stored, member)
         result[step] = after_apply(part, manifest[step], ours.get(member, {}), theirs.get(member, {}))
-    # What the manifest lacks is removed only if nobody but the applier manages it.
-    dropped = [member for member in known if member not in theirs]
+    # What the manifest lacks is removed only if the applier manages it, and no other manager does.
     if isinstance(stored, dict):
-        return {name: value for name, value in stored.items() if f"f:{name}" not in dropped} | result
-    foreign = [part_of(stored, member) for member in theirs if part_of(manifest, member) is None]
+        for name in stored.keys() - manifest.keys():
+            member, value = f"f:{name}", stored[name]
+            if member not in ours:
+                result[name] = value
+            elif member in theirs:
+                is_shared_whole = not ours[member].keys() - {"."}
+                result[name] = (
+                    value if is_shared_whole else after_apply(value, type(value)(), ours[member], theirs[member])
+                )
+        return result
+    replaced = [part_of(stored, member) for member in known if member not in theirs or part_of(manifest, member)]
+    names = {item.get("name") for item in manifest if isinstance(item, dict)} - {None}
     for position, item in enumerate(stored):
-        if item in foreign:
+        if item not in replaced and item not in manifest and not (isinstance(item, dict) and item.get("name") in names):
             result.insert(position, item)
     return result
 
@@ -160,6 +169,20 @@ def release_replicas(entries: Sequence[Json], manager: str) -> list[Json] | None
     if not spec["f:spec"]:  # an empty set of members would stand for the whole spec
         del spec["f:spec"]
     return result
+
+
+def restrict(stored: Json, manifest: Json, manager: str) -> list[Json]:
+    """Return managedFields in which `manager` has only fields of `manifest`. Its other fields stay unmanaged."""
+    ours = _apply_entry(entries := _entries(stored), manager)
+    return [
+        entry | {"fieldsV1": _desired_fields(manifest, entry.get("fieldsV1", {}), stored)} if entry is ours else entry
+        for entry in entries
+    ]
+
+
+def is_set_by(stored: Json, path: Path, manager: str) -> bool:
+    """Whether `manager` manages the field at `path`, through an apply or any other write."""
+    return any(entry.get("manager") == manager and _has(entry, path) for entry in _entries(stored))
 
 
 def move_to_version(stored: Json, old: str, new: str) -> list[Json] | None:

@@ -27,9 +27,9 @@ COMPLETED = "completed.pysedna.io/"  # and the name of a reconciler: an annotati
 PROPAGATION = "pysedna.io/deletion"  # an annotation of the owner, see `propagation`
 PAUSED = "pysedna.io/paused"  # set by users, see `pause`. It counts as a mark so that it is never copied to a child
 SECRETS = "secrets.pysedna.io/"  # and the name of a reconciler: an annotation of the owner, see `kinds.secret`
-HELD_FOR = "pysedna.io/held-for"  # a label of a pod, see `kinds.stateful_set`
-REPLICAS = ".replicas.pysedna.io/"  # between a StatefulSet's namespace and name: an annotation of the owner
-_MARKS = (CONTROLLER, OWNER, OWNER_UID, WRITTEN_FOR, DIGEST, PARTS, PROPAGATION, PAUSED)
+HELD_FOR = "pysedna.io/held-for"  # a label of a pod, see `kinds.stateful_set.pods`
+WHEN_DELETED = "pysedna.io/when-deleted"  # an annotation of a StatefulSet, see `kinds.stateful_set.succession`
+_MARKS = (CONTROLLER, OWNER, OWNER_UID, WRITTEN_FOR, DIGEST, PARTS, PROPAGATION, PAUSED, WHEN_DELETED)
 _IN_MESSAGE = 5  # children
 
 
@@ -205,7 +205,7 @@ def has_marks(obj: Object) -> bool:
 
 
 def _is_mark(name: str) -> bool:
-    return name in _MARKS or name.startswith((COMPLETED, SECRETS)) or REPLICAS in name
+    return name in _MARKS or name.startswith((COMPLETED, SECRETS))
 
 
 def _written_for(child: Object) -> ObjectKey | None:

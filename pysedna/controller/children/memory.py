@@ -6,6 +6,8 @@ resets the backoffs, and forgets which creations may still be under way.
 
 from __future__ import annotations
 
+from collections.abc import Container
+
 from pysedna.controller.children.fights import Fights
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.retries import Retries
@@ -19,9 +21,18 @@ class Memory:
         self.uid = uid
         self.fights = Fights(clock)
         self.retries = Retries(clock)
-        self.handed_over: dict[ChildId, tuple[str, int]] = {}
-        """The uid and generation of each StatefulSet that needs no follow-up. This only saves requests."""
+        self.followed_up: dict[ChildId, str] = {}
+        """For each child, the state for which `KindRules.follow_up` has finished. This only saves requests."""
+        self.waiting_since: dict[ChildId, float] = {}
+        """For each child whose rules poll for something, the clock time at which they began."""
         self.has_created = False
         """Whether a reconcile has tried to create a child, see `propagation`."""
         self.unanswered: dict[ChildId, tuple[str, str]] = {}
         """The children outside its namespace whose creation has failed but may still be applied, with their kinds."""
+
+    def retain(self, objects: Container[ChildId]) -> None:
+        """Forget what is remembered of the writes of all other objects."""
+        self.fights.retain(objects)
+        self.retries.retain(objects)
+        self.followed_up = {child: state for child, state in self.followed_up.items() if child in objects}
+        self.waiting_since = {child: since for child, since in self.waiting_since.items() if child in objects}

@@ -35,7 +35,7 @@ _ALLOCATED = ("clusterIP", "clusterIPs", "healthCheckNodePort")
 _FIXED_AT_CREATION = ("Job", "PersistentVolume", "PersistentVolumeClaim", "Pod")  # no field can be removed from them
 _REPLACE_ADVICE = {
     **dict.fromkeys(("Job", "Pod"), "deletes it even while it runs, and starts it again"),
-    "StatefulSet": 'keeps its claims and enlarges them (see "Grow a volume", docs/howto/grow-a-volume.md)',
+    "StatefulSet": "keeps its claims and the pods that still fit (see docs/howto/grow-a-volume.md)",
 }
 _TAKEN = {
     Relation.OWN: ("restored", "its label or owner reference was out of date"),
@@ -54,6 +54,7 @@ class Write:
     :param body: with the preconditions in its metadata
     :param last: whether the child is as it should be afterwards
     :param takes: it gives the child an owner reference or a new owner, so the owner must be known to exist
+    :param manager: the field manager, if that is not the reconciler
     """
 
     method: Literal["apply", "create", "patch", "delete"]
@@ -62,6 +63,7 @@ class Write:
     cause: str
     last: bool = True
     takes: Relation | None = None
+    manager: str = ""
 
 
 def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write | None:

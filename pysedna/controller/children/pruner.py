@@ -57,8 +57,7 @@ class Pruner:
         stored = self._engine.kinds.stored(owner)
         # Drop the backoffs of children that are gone. Keep that of the owner, which `update_status` uses.
         present = {ChildId.of(owner.obj), *desired, *(child.id for child in stored)}
-        self._client.memory.fights.retain(present)
-        self._client.memory.retries.retain(present)
+        self._client.memory.retain(present)
         # The server may show one object under two ids, for example in two API groups. Do not prune a desired child
         # under its other id.
         uids = {outcome.stored.uid for outcome in desired.values() if outcome.stored is not None}

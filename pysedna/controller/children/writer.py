@@ -50,7 +50,8 @@ class ChildWriter:
         if outcome.stored is not None:
             desired = rules.before_update(desired, outcome.stored)
         for _ in range(_WRITES):
-            if (write := rules.next_write(desired, outcome.stored)) is None:
+            fitted = desired if outcome.stored is None else rules.keep_stored_values(desired, outcome.stored)
+            if (write := rules.next_write(fitted, outcome.stored)) is None:
                 return
             if first and (delay := self._memory.fights.delay(self._owner.latest, desired.id, write)):
                 self._owner.delays.append(delay)
@@ -116,7 +117,8 @@ class ChildWriter:
                 return write, self._client.send(desired.kind, desired.id, write)
             if stored is None or write.method != "apply":
                 raise
-            remedy = plan.after_rejection(self._owner.latest, desired, stored, write, error, rules.replacement)
+            fitted = rules.keep_stored_values(desired, stored)
+            remedy = plan.after_rejection(self._owner.latest, fitted, stored, write, error, rules.replacement)
             if remedy is None:
                 raise
         if remedy.method == "apply":
@@ -125,20 +127,10 @@ class ChildWriter:
         # child for nothing. An empty patch fails in that case too, so try one first.
         if remedy.method == "delete":
             self._client.resource(desired.kind).patch(stored.key, {}, dry_run=True)
-        self._check_valid(desired, stored)
+        self._client.check_creatable(desired.kind, plan.dry_run_body(self._owner.latest, desired, stored))
         if remedy.method == "delete":
             rules.before_deletion(desired, stored)
         return remedy, self._client.send(desired.kind, desired.id, remedy)
-
-    def _check_valid(self, desired: Desired, stored: Object) -> None:
-        """Raise if the manifest is invalid even for a new object. Never delete a child that we cannot recreate."""
-        try:
-            self._client.resource(desired.kind).create(
-                plan.dry_run_body(self._owner.latest, desired, stored), dry_run=True
-            )
-        except ApiError as error:
-            if not plan.may_be_name_or_quota_clash(error):
-                raise
 
     def _check_takeover(self, child: Object, relation: Relation) -> None:
         """Raise unless the owner may take `child`, judging by the server.

@@ -75,8 +75,8 @@ class Owns(CacheOptions):
     :param update: with False, `Context.apply_children` creates such a child but never changes its content. Edits of
         the metadata of one from `Context.children` are still written
     :param replace: delete a child and create it again if its manifest changes an immutable field, as in a Job. A
-        StatefulSet keeps its claims, which grow with their template, and the pods that it can adopt. A claim, a volume,
-        a Namespace or a CRD is never replaced
+        StatefulSet is replaced when it is at rest, and keeps its claims and the pods that it can adopt; a larger volume
+        needs no replacement. A claim, a volume, a Namespace or a CRD is never replaced
     :param prune: whether a child is deleted when it is no longer desired. By default it is, unless it may hold data: a
         claim, a volume, a Namespace, a CRD, or a Secret with ``update=False``
     :param keep: whether a child is never deleted, not even with its owner. By default only a CRD is kept. The

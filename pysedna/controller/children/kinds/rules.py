@@ -15,6 +15,10 @@ from pysedna.controller.children.result import Outcome
 from pysedna.controller.loop.watches import Owns
 
 
+class Postponed(Exception):
+    """Raised by `KindRules` if a child has to wait. That is no failure. The message says what the child waits for."""
+
+
 class KindRules:
     """The rules for an ordinary kind, such as a ConfigMap. A kind that needs more overrides some of the methods.
 
@@ -52,6 +56,10 @@ class KindRules:
 
     def before_update(self, child: Desired, stored: Object) -> Desired:
         """Return what to write in place of `child`, which exists and needs a write."""
+        return child
+
+    def keep_stored_values(self, child: Desired, stored: Object) -> Desired:
+        """Return `child` with the values of `stored` that an update must not touch. This sends no request."""
         return child
 
     def next_write(self, child: Desired, stored: Object | None) -> Write | None:

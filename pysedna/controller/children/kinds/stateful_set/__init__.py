@@ -1,9 +1,12 @@
-"""`StatefulSetRules`: hands the pods and claims of a StatefulSet over to the StatefulSet that replaces it.
+"""`StatefulSetRules`: changes a StatefulSet without losing its PersistentVolumeClaims or restarting its pods.
 
-The operator may be killed between the deletion and the creation, and the owner may be edited or deleted meanwhile. So
-we first *hold* each pod: it gets a label by which we find it again, and a reference to the owner, with which it is
-deleted. Once there is a StatefulSet again, each pod is either adopted and released, or deleted. If an autoscaler sets
-the replicas, an annotation of the owner has their number meanwhile, because there may be no pod.
+1. A larger volume deletes nothing: the claims are enlarged, and the stored template stays. See `claims`.
+2. With ``replace=True``, a change of another immutable field replaces the StatefulSet once it is at rest. The
+   successor inherits the fields that others have set (`succession`), and adopts the pods that fit (`pods`).
+3. A StatefulSet is never created smaller than the ownerless pods that it will adopt, as after a restore. Otherwise its
+   controller would delete the other pods, and with ``whenScaled: Delete`` their claims too.
+
+This module sends the requests. All state is in the cluster, and each step can be repeated after a crash.
 """
 
 from __future__ import annotations
@@ -15,151 +18,252 @@ from itertools import count
 
 from informers import ApiError, GroupVersionKind, Json, LabelSelector, Object, ObjectKey
 from informers.kinds import POD
+from pysedna.controller.children import plan
+from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.desired import Desired
-from pysedna.controller.children.kinds.rules import KindRules
-from pysedna.controller.children.kinds.stateful_set.pods import (
-    CLAIM,
-    enlarge,
-    hold,
-    let_go,
-    misfit,
-    replacement,
-    shrinkage,
-    size,
-    storage,
-)
-from pysedna.controller.children.marks import HELD_FOR, REPLICAS
+from pysedna.controller.children.kinds.rules import KindRules, Postponed
+from pysedna.controller.children.kinds.stateful_set import claims, pods, succession
+from pysedna.controller.children.kinds.stateful_set.claims import CLAIM
+from pysedna.controller.children.kinds.stateful_set.succession import REVISION
+from pysedna.controller.children.marks import DIGEST, HELD_FOR, ChildId
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write
+from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.replacement import Replacement
-from pysedna.controller.errors import TemporaryError
+from pysedna.controller.errors import ControllerError, TemporaryError
 from pysedna.controller.loop.caches import get_live
 from pysedna.controller.loop.watches import Owns
 
-_POLL_SECONDS = 10.0  # pods are not watched, and not every change of one shows in the status of its StatefulSet
+# Pods and claims are not watched, and not every change of them shows in the status of their StatefulSet. So we poll
+# while we wait for them, less and less often.
+_FIRST_POLL, _LONGEST_POLL = 1.0, 30.0  # seconds
 
 
 class StatefulSetRules(KindRules):
-    """The steps before, at and after the replacement of a StatefulSet. Each can be repeated."""
+    """See the description of this package."""
 
-    @staticmethod
-    def annotates_owner(owns: Owns) -> bool:
-        """See `KindRules`."""
-        return owns.replace
+    def __init__(self, client: ChildClient) -> None:
+        super().__init__(client)
+        self._memory, self._manager, self._dry_run = (
+            client.memory,
+            client.owner.engine.name,
+            client.owner.attempt.dry_run,
+        )
+        self._previewed: dict[ChildId, Json] = {}  # the predecessors, in a dry run
 
     @staticmethod
     def other_requests(owns: Owns) -> dict[GroupVersionKind, list[str]]:
         """See `KindRules`."""
-        return {POD: ["get", "list", "patch", "delete"], CLAIM: ["get", "patch"]} if owns.replace else {}
+        requests = {POD: ["list"], CLAIM: ["get", "patch"]} if owns.update else {POD: ["list"]}
+        if owns.replace:
+            requests |= {POD: ["get", "list", "patch", "delete"], REVISION: ["get", "create", "delete"]}
+        return requests
+
+    def keep_stored_values(self, child: Desired, stored: Object) -> Desired:
+        """Keep the sizes of the stored claim templates. `follow_up` enlarges the claims instead."""
+        return claims.with_stored_sizes(child, stored)
+
+    def next_write(self, child: Desired, stored: Object | None) -> Write | None:
+        """Before the first update of a StatefulSet that has inherited fields, give those fields up."""
+        write = super().next_write(child, stored)
+        if write is None or stored is None or write.takes or child.read or is_paused(stored):
+            return write
+        return succession.disown(self._owner.latest, child, stored) or write
+
+    # Replacing and creating
 
     @staticmethod
     def replacement(stored: Object, manifest: Json) -> Replacement:
         """See `KindRules`."""
-        return replacement(stored, manifest)
+        return pods.replacement(stored, manifest)
 
     def before_deletion(self, child: Desired, stored: Object) -> None:
-        """Enlarge the claims and hold the pods. If a claim cannot grow, this raises, and nothing is deleted."""
-        self._client.memory.handed_over.pop(child.id, None)
-        old = stored.to_dict()["spec"]
-        new = old | child.manifest["spec"]
-        for template, claim in self._claims(stored.key, new):
-            if obstacle := shrinkage(old, template, claim):
-                raise TemporaryError(f"{child.id} is not replaced, because {obstacle}: undo the change")
-        self._grow_claims(stored.key, new)
-        if "replicas" not in child.manifest["spec"]:
-            self._owner.annotate(_annotation(stored.key), str(old["replicas"]))
-        for pod in self._pods(stored.key, LabelSelector.from_dict(old["selector"])):
-            self._client.change(pod, partial(hold, self._owner.latest, stored))
+        """Wait until `stored` is at rest. Then detach its claims, hold its pods, and save a copy for its successor."""
+        self._memory.followed_up.pop(child.id, None)
+        old = stored.to_dict()
+        new = succession.successor(plan.body_of(self._owner.latest, child, None), old, self._manager)
+        self._client.check_creatable(child.kind, new)
+        for template, stored_template, _, claim in self._claims(child, stored):
+            if claim is not None:
+                claims.check_not_shrunk(claim, template, stored_template, self._manager)
+        if self._dry_run:  # a preview shows what will happen once the StatefulSet is at rest
+            self._previewed[child.id] = old
+        else:
+            self._wait_until_at_rest(child, stored, new["spec"])
+            self._detach_claims(stored)
+            self._forget_predecessor(stored)
+            revision = ChildId(REVISION.group, REVISION.kind, succession.revision_key(stored.key))
+            self._client.send(REVISION, revision, succession.saving(self._owner.latest, stored))
+        for pod in self._pods(stored.key, LabelSelector.from_dict(old["spec"]["selector"])):
+            self._client.change(pod, partial(pods.hold, self._owner.latest, stored))
 
     def before_creation(self, child: Desired, creation: Write) -> Write:
-        """Return `creation` with the size of the previous StatefulSet, if the manifest leaves that to an autoscaler.
+        """Add what the predecessor has left, and enough replicas for the pods that the StatefulSet will adopt.
 
-        With the default of 1, the other pods would be removed, and with ``whenScaled: Delete`` their claims too.
+        The function has not seen the StatefulSet, so the replicas in its manifest may be a guess. If the next
+        reconcile still asks for fewer, the StatefulSet is scaled down then.
         """
-        key, spec = child.id.key, creation.body.get("spec", {})
-        if not child.owns.replace or "replicas" in spec or not spec.get("selector"):
+        body, desired_spec = creation.body, creation.body.get("spec", {})
+        if not desired_spec.get("selector"):
+            return creation  # the server will reject it
+        replicas = desired_spec.get("replicas", 1)
+        if (predecessor := self._predecessor(child)) is not None:
+            body, replicas = succession.successor(body, predecessor, self._manager), predecessor["spec"]["replicas"]
+        candidates = self._pods(child.id.key, LabelSelector.from_dict(desired_spec["selector"]))
+        if adopted := pods.replicas_to_adopt(child.id.key.name, body["spec"], candidates):
+            replicas = max(replicas, adopted)
+        if predecessor is None and replicas == desired_spec.get("replicas", 1):
             return creation
-        owner = self._owner.read_live() or self._owner.obj
-        recorded = owner.annotations.get(_annotation(key), "")
-        sizes = [int(recorded)] if recorded.isdecimal() else []
-        # Nothing is recorded if a user has deleted the StatefulSet with --cascade=orphan.
-        for pod in self._pods(key, LabelSelector.from_dict(spec["selector"])):
-            name, _, ordinal = pod.name.rpartition("-")
-            if name == key.name and ordinal.isdecimal() and pod.controller is None and not pod.deletion_timestamp:
-                sizes.append(max(int(ordinal) + 1 - _first_ordinal(spec), 1))
-        return replace(creation, body=creation.body | {"spec": spec | {"replicas": max(sizes)}}) if sizes else creation
+        if self._dry_run:
+            return self._preview_creation(child, creation, body, replicas)
+        return succession.inheriting(creation, body | {"spec": body["spec"] | {"replicas": replicas}})
+
+    def _preview_creation(self, child: Desired, creation: Write, body: Json, replicas: int) -> Write:
+        """Return the creation of the StatefulSet as it will be after the next reconcile too."""
+        desired = creation.body["spec"].get("replicas", replicas)
+        if desired < replicas and child.id not in self._previewed:
+            raise ControllerError(
+                f"{child.id} would start with {replicas} replicas, and may then be scaled to {desired}"
+            )
+        return replace(creation, body=body | {"spec": body["spec"] | {"replicas": desired}})
+
+    def _wait_until_at_rest(self, child: Desired, stored: Object, new_spec: Json) -> None:
+        obstacle = succession.obstacle(child, stored, new_spec)
+        if not obstacle and (write := succession.retain_claims(self._manager, stored)):
+            self._client.send(child.kind, child.id, write)
+            obstacle = succession.NOT_OBSERVED
+        if obstacle:
+            self._poll(child)
+            raise Postponed(f"it has to be replaced, but {obstacle}")
+
+    def _detach_claims(self, stored: Object) -> None:
+        """Remove the references through which claims would be deleted. The controller may not have reached them all."""
+        spec = stored.to_dict()["spec"]
+        for name in claims.templates(spec):
+            for ordinal, claim in self._claims_of_template(stored, name):
+                if claim is not None:
+                    pod = f"{stored.name}-{ordinal}" if ordinal in pods.ordinals(spec) else None
+                    self._client.change(claim, partial(claims.release, stored, pod))
+
+    def _predecessor(self, child: Desired) -> Json | None:
+        if child.id in self._previewed or not child.owns.replace:
+            return self._previewed.get(child.id)
+        revision = get_live(self._client.resource(REVISION), succession.revision_key(child.id.key))
+        return succession.predecessor_in(revision, self._owner.latest)
+
+    def _forget_predecessor(self, stored: Object) -> None:
+        """Delete the saved copy, unless `stored` is from an outdated cache and has been deleted since."""
+        if (revision := get_live(self._client.resource(REVISION), succession.revision_key(stored.key))) is not None:
+            live = get_live(self._client.resource((stored.api_version, stored.kind)), stored.key)
+            if live is None or live.deletion_timestamp is not None:
+                raise Postponed("it is being replaced")
+            self._client.change(revision, lambda current: plan.deletion(current, "its StatefulSet exists"))
+
+    # After the StatefulSet has been written
 
     def needs_follow_up(self, child: Desired, stored: Object) -> bool:
-        """See `KindRules`. After a restart, each StatefulSet that may be replaced is checked once."""
-        if not child.owns.replace or stored.deletion_timestamp is not None or is_paused(stored):
+        """See `KindRules`. After a restart, the pods and claims of each StatefulSet are checked once."""
+        has_work = child.owns.replace or (child.owns.update and "volumeClaimTemplates" in stored["spec"])
+        if not has_work or stored.deletion_timestamp is not None or is_paused(stored):
             return False
-        return self._client.memory.handed_over.get(child.id) != (stored.uid, stored.generation)
+        return self._memory.followed_up.get(child.id) != _state(child, stored)
 
     def follow_up(self, child: Desired, stored: Object) -> str:
-        """Release or delete the held pods, and enlarge the remaining claims. Return what `stored` still waits for."""
+        """Finish a replacement, and resize the claims. Return what `stored` still waits for."""
+        waiting = self._finish_replacement(child, stored) if child.owns.replace else ""
+        is_done, resizing = self._resize_claims(child, stored)
+        if stored.annotations.get(DIGEST) == "" and not child.read:
+            waiting = waiting or "it has been created for existing pods, and the next reconcile applies its manifest"
+        if waiting or not is_done:
+            self._poll(child)
+        else:
+            self._memory.followed_up[child.id] = _state(child, stored)
+            self._memory.waiting_since.pop(child.id, None)
+        return waiting or resizing
+
+    def _finish_replacement(self, child: Desired, stored: Object) -> str:
+        """Clean up after a replacement that is complete or was called off. Return the pod that we still wait for."""
         spec, waiting = stored.to_dict()["spec"], ""
-        self._owner.annotate(_annotation(stored.key), "")
+        self._forget_predecessor(stored)
+        self._client.change(stored, partial(succession.restore_policy, child))
         for pod in self._pods(stored.key, f"{HELD_FOR}={stored.name}"):
-            left = self._client.change(pod, partial(let_go, self._owner.latest, spec))
+            left = self._client.change(pod, partial(pods.let_go, self._owner.latest, spec))
             if left is not None and HELD_FOR in left.labels:
                 state = "is paused" if is_paused(left) else "has not been adopted yet"
                 state = "is terminating" if left.deletion_timestamp else state
                 waiting = waiting or f"the pod {pod.name} of its predecessor {state}"
-        if waiting := waiting or self._pod_in_the_way(stored.key, spec):
-            self._owner.delays.append(_POLL_SECONDS)
-        elif self._grow_claims(stored.key, spec):
-            self._client.memory.handed_over[child.id] = stored.uid, stored.generation
-        return waiting
+        return waiting or self._pod_in_the_way(stored.key, spec)
 
     def _pod_in_the_way(self, key: ObjectKey, spec: Json) -> str:
         """Describe a pod that was orphaned by someone else. We have not held it, so it is not ours to delete."""
-        for ordinal in _ordinals(spec):
+        for ordinal in pods.ordinals(spec):
             pod = get_live(self._client.resource(POD), ObjectKey(key.namespace, f"{key.name}-{ordinal}"))
-            if pod is not None and pod.controller is None and (obstacle := misfit(pod.to_dict(), spec)):
+            if pod is not None and pod.controller is None and (obstacle := pods.misfit(pod.to_dict(), spec)):
                 return f"it cannot adopt the pod {pod.name}, because {obstacle}: delete the pod, which keeps its claims"
         return ""
 
-    def _grow_claims(self, key: ObjectKey, spec: Json) -> bool:
-        """Enlarge the claims that are smaller than their template. Return False if one has to be bound first."""
-        small = [(template, claim) for template, claim in self._claims(key, spec) if size(claim) < size(template)]
-        if paused := [claim.key for _, claim in small if is_paused(claim)]:
-            raise TemporaryError(f"{CLAIM[1]} {paused[0]} cannot grow, because it is paused")
-        bound = [(template, claim) for template, claim in small if claim.get("status", {}).get("phase") == "Bound"]
-        for template, claim in bound:
-            self._grow(claim, storage(template))
-        return len(bound) == len(small)
+    def _resize_claims(self, child: Desired, stored: Object) -> tuple[bool, str]:
+        """Resize the claims. Return whether all replicas have the desired size, and what Ready should say if not."""
+        is_done, is_ready, waiting = True, readiness(stored).ready, ""
+        for template, stored_template, is_in_use, claim in [] if child.read else self._claims(child, stored):
+            if claim is None or claim.deletion_timestamp is not None:
+                is_done &= not is_in_use or claims.size(template) <= claims.size(stored_template)
+                continue
+            claims.check_not_shrunk(claim, template, stored_template, self._manager)
+            if (claim := self._resize(claim, template)) is None or not is_in_use:
+                continue
+            if claims.size(claim) < claims.size(template):
+                is_done = False
+                if is_ready:  # otherwise the reason why the pod does not start is the more useful message
+                    waiting = waiting or f"the {CLAIM.kind} {claim.name} has to be bound before it can grow"
+            elif pending := claims.pending_resize(claim, template):
+                is_done, waiting = False, waiting or pending
+        return is_done, waiting
 
-    def _claims(self, key: ObjectKey, spec: Json) -> Iterator[tuple[Json, Object]]:
-        """Yield each existing claim after its template."""
-        claims, ordinals = self._client.resource(CLAIM), _ordinals(spec)
-        for template in spec.get("volumeClaimTemplates", ()):
-            for ordinal in count(ordinals.start):
-                name = f"{template['metadata']['name']}-{key.name}-{ordinal}"
-                if (found := get_live(claims, ObjectKey(key.namespace, name))) is not None:
-                    yield template, found
-                elif ordinal not in ordinals:  # claims outlive a scale-down, so go on until one is missing
-                    break
-
-    def _grow(self, claim: Object, quantity: str) -> None:
+    def _resize(self, claim: Object, template: Json) -> Object | None:
         try:
-            self._client.change(claim, partial(enlarge, quantity))
+            return self._client.change(claim, partial(claims.resize, template, self._manager))
         except ApiError as error:
             if error.retriable:
                 raise
-            raise TemporaryError(f"{CLAIM[1]} {claim.key} cannot grow to {quantity}: {error}") from error
+            raise TemporaryError(
+                f"{CLAIM.kind} {claim.key} cannot grow to {claims.storage(template)}: {error}"
+            ) from error
+
+    # Reading
+
+    def _claims(self, child: Desired, stored: Object) -> Iterator[tuple[Json, Json, bool, Object | None]]:
+        """For each claim, yield its desired and its stored template, whether a replica uses it, and the claim."""
+        spec = stored.to_dict()["spec"]
+        stored_templates = claims.templates(spec)
+        for name, template in claims.templates(child.manifest.get("spec", {})).items():
+            if name in stored_templates:
+                for ordinal, claim in self._claims_of_template(stored, name):
+                    yield template, stored_templates[name], ordinal in pods.ordinals(spec), claim
+
+    def _claims_of_template(self, stored: Object, name: str) -> Iterator[tuple[int, Object | None]]:
+        """Yield the ordinal and the claim of each replica, and of the removed replicas whose claims are left."""
+        ordinals = pods.ordinals(stored.to_dict()["spec"])
+        for ordinal in count(ordinals.start):
+            claim = get_live(
+                self._client.resource(CLAIM), ObjectKey(stored.namespace, f"{name}-{stored.name}-{ordinal}")
+            )
+            if claim is None and ordinal not in ordinals:
+                return
+            yield ordinal, claim
 
     def _pods(self, key: ObjectKey, selector: LabelSelector | str) -> list[Object]:
         return [*self._client.resource(POD).iterate(namespace=key.namespace, label_selector=selector)]
 
-
-def _annotation(key: ObjectKey) -> str:
-    """Return the name of the owner's annotation with the replicas of this StatefulSet."""
-    return f"{key.namespace}{REPLICAS}{key.name}"
-
-
-def _first_ordinal(spec: Json) -> int:
-    return int(spec.get("ordinals", {}).get("start", 0))
+    def _poll(self, child: Desired) -> None:
+        now = self._owner.attempt.clock.now()
+        waited = now - self._memory.waiting_since.setdefault(child.id, now)
+        self._owner.delays.append(min(max(waited / 2, _FIRST_POLL), _LONGEST_POLL))
 
 
-def _ordinals(spec: Json) -> range:
-    return range(_first_ordinal(spec), _first_ordinal(spec) + spec["replicas"])
+def _state(child: Desired, stored: Object) -> str:
+    """Return a value that changes whenever the pods and claims have to be checked again."""
+    # If the stored template has an outdated size, each new claim has that size too. A claim may be created again
+    # without any change of the spec, but the status shows that its pod was restarted.
+    is_outdated = claims.with_stored_sizes(child, stored) is not child
+    return f"{stored.uid} {stored.generation} {child.digest} {stored.resource_version if is_outdated else ''}"

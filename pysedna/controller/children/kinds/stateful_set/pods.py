@@ -1,28 +1,28 @@
-"""What to write for the pods and PersistentVolumeClaims of a StatefulSet that is replaced. Pure.
+"""What happens to the pods of a StatefulSet that is created again. Pure.
 
-A StatefulSet is deleted with the policy Orphan, which keeps its claims whatever its retention policy says.
+The operator may be killed between the deletion and the creation, and the owner may be edited or deleted meanwhile. So
+we first *hold* each pod: it gets a label by which we find it again, and a reference to the owner, with which it is
+deleted. Once there is a StatefulSet again, each pod is either adopted and released, or deleted.
 """
 
 from __future__ import annotations
 
-from decimal import Decimal
+from collections.abc import Iterable
 
-from informers import GroupVersionKind, Json, LabelSelector, Object
-from informers.objects import JsonView, exact_quantity
+from informers import Json, LabelSelector, Object
 from pysedna.controller.children import marks
+from pysedna.controller.children.kinds.stateful_set.claims import templates
 from pysedna.controller.children.marks import Owner
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write, deletion, other_references, preconditions
 from pysedna.controller.children.replacement import Replacement
 from pysedna.controller.helpers.ownership import owner_reference
 
-CLAIM = GroupVersionKind("v1", "PersistentVolumeClaim")
-
 
 def replacement(stored: Object, manifest: Json) -> Replacement:
     """Return what happens to the pods and claims if the StatefulSet `stored` is replaced by `manifest`."""
     old = stored.to_dict()["spec"]
-    pod_spec = {"subdomain": old.get("serviceName"), "volumes": [{"name": name} for name in _templates(old)]}
+    pod_spec = {"subdomain": old.get("serviceName"), "volumes": [{"name": name} for name in templates(old)]}
     if obstacle := misfit({"metadata": old["template"]["metadata"], "spec": pod_spec}, manifest["spec"]):
         return Replacement(
             "pods replaced", f"its claims are kept, and its pods are replaced because {obstacle}", "Orphan"
@@ -40,29 +40,24 @@ def misfit(pod: Json, spec: Json) -> str:
         return "the selector has changed"
     if (pod["spec"].get("subdomain") or "") != spec.get("serviceName", ""):
         return "serviceName has changed"
-    added = _templates(spec).keys() - {volume["name"] for volume in pod["spec"].get("volumes", ())}
+    added = templates(spec).keys() - {volume["name"] for volume in pod["spec"].get("volumes", ())}
     return f"the volume {min(added)} is new" if added else ""
 
 
-def shrinkage(old: Json, template: Json, claim: JsonView) -> str:
-    """Return why a claim cannot follow its `template`, which replaces that in the `old` spec; "" if it can.
-
-    A template may get smaller as long as no claim is larger. That takes back a size which the claims have refused.
-    """
-    name = template["metadata"]["name"]
-    if size(template) < min(size(_templates(old).get(name, template)), size(claim)):
-        return f"the volume {name} cannot shrink from {storage(claim)} to {storage(template)}"
-    return ""
+def ordinals(spec: Json) -> range:
+    """Return the ordinals of the pods that a StatefulSet with this spec should have."""
+    start = int(spec.get("ordinals", {}).get("start", 0))
+    return range(start, start + spec.get("replicas", 1))
 
 
-def storage(claim: JsonView) -> str:
-    """Return the quantity that a claim or a claim template requests."""
-    return str(claim.get("spec", {}).get("resources", {}).get("requests", {}).get("storage", 0))
-
-
-def size(claim: JsonView) -> Decimal:
-    """Return `storage` in bytes."""
-    return exact_quantity(storage(claim))
+def replicas_to_adopt(name: str, spec: Json, pods: Iterable[Object]) -> int:
+    """Return the replicas that a new StatefulSet needs in order to keep all its ownerless pods among `pods`."""
+    found = [0]
+    for pod in pods:
+        prefix, _, ordinal = pod.name.rpartition("-")
+        if prefix == name and ordinal.isdecimal() and pod.controller is None and not pod.deletion_timestamp:
+            found.append(int(ordinal) + 1 - ordinals(spec).start)
+    return max(found)
 
 
 def hold(owner: Owner, stateful_set: Object, pod: Object) -> Write | None:
@@ -86,15 +81,5 @@ def let_go(owner: Owner, spec: Json, pod: Object) -> Write | None:
     return Write("patch", body, "released", "its StatefulSet has adopted it") if pod.controller else None
 
 
-def enlarge(quantity: str, claim: Object) -> Write:
-    """Return the write that requests more storage for a claim."""
-    body = {"metadata": preconditions(claim), "spec": {"resources": {"requests": {"storage": quantity}}}}
-    return Write("patch", body, "enlarged", f"its template asks for {quantity}")
-
-
 def _holding(pod: Object, references: list[Json], name: str | None) -> Json:
     return {"metadata": {"labels": {marks.HELD_FOR: name}, "ownerReferences": references, **preconditions(pod)}}
-
-
-def _templates(spec: Json) -> dict[str, Json]:
-    return {each.get("metadata", {}).get("name", ""): each for each in spec.get("volumeClaimTemplates", ())}

@@ -1,0 +1,132 @@
+"""When a StatefulSet may be replaced, and what its successor inherits. Pure.
+
+A replacement deletes the StatefulSet with the policy Orphan, and creates it again. That is safe only at rest:
+
+- Its controller has observed the latest spec. A controller that is still at work may give a pod or a claim a reference
+  to the StatefulSet after the garbage collector has orphaned the others, and that object would then be deleted.
+- No rollout is held by a partition. The successor knows only one revision, so a pod below the partition would come back
+  with the new template.
+- The retention policy does not delete claims with the StatefulSet. If it does, we set ``whenDeleted: Retain`` first,
+  and wait until the controller has observed that too.
+
+The successor gets what an update would have kept: the fields that others have set, such as the annotation of ``kubectl
+rollout restart``. Until the successor exists, a ControllerRevision holds a copy of the predecessor. An annotation of
+the owner would not do, because the owner's author could then put any field into the pods.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from informers import GroupVersionKind, Json, Object, ObjectKey
+from pysedna.controller.children import changes, fields, marks, plan
+from pysedna.controller.children.desired import Desired
+from pysedna.controller.children.marks import Owner
+from pysedna.controller.children.plan import Write
+from pysedna.controller.helpers.ownership import owner_reference
+
+REVISION = GroupVersionKind("apps/v1", "ControllerRevision")
+NOT_OBSERVED = "its controller has not seen its latest spec yet"
+
+_POLICY = "persistentVolumeClaimRetentionPolicy"
+# The field manager for our changes of the retention policy. If the user undoes the change of the immutable field, these
+# changes then count as drift, and the manifest's policy is restored.
+_MANAGER = "pysedna-replacement"
+_INHERITING = "inheriting"  # in place of the digest, while we still manage fields that the manifest does not have
+
+
+def obstacle(child: Desired, stored: Object, new_spec: Json) -> str:
+    """Return why `stored` is not at rest, so that no StatefulSet with `new_spec` may replace it yet; "" if it is."""
+    status = stored.get("status", {})
+    if status.get("observedGeneration") != stored.generation:
+        return NOT_OBSERVED
+    if not (partition := new_spec.get("updateStrategy", {}).get("rollingUpdate", {}).get("partition")):
+        return ""
+    if status.get("currentRevision") != status.get("updateRevision"):
+        return f"the partition {partition} holds a rollout: finish the rollout by setting the partition to 0"
+    if ("spec", "template") not in changes.unchanged(child, stored):
+        return f"the partition {partition} would hold the new pod template: change the template in a separate step"
+    return ""
+
+
+def retain_claims(manager: str, stored: Object) -> Write | None:
+    """Return the write that suspends ``whenDeleted: Delete``; None if `stored` does not have that policy.
+
+    If someone other than `manager` has set the policy, no manifest can bring it back, so an annotation remembers it.
+    """
+    if stored["spec"].get(_POLICY, {}).get("whenDeleted") != "Delete":
+        return None
+    is_ours = fields.is_set_by(stored.to_dict(), ("f:spec", f"f:{_POLICY}", "f:whenDeleted"), manager)
+    body = _policy_patch(stored, "Retain", suspended=None if is_ours else "Delete")
+    return Write("patch", body, "updated", "its claims must be retained while it is replaced", manager=_MANAGER)
+
+
+def restore_policy(child: Desired, stored: Object) -> Write | None:
+    """Return the write that undoes `retain_claims`, for a StatefulSet that was not replaced after all."""
+    if marks.WHEN_DELETED not in stored.annotations:
+        return None
+    body = _policy_patch(stored, _when_deleted(child.manifest["spec"], stored.to_dict()), suspended=None)
+    return Write("patch", body, "restored", "it no longer has to be replaced", manager=_MANAGER)
+
+
+def revision_key(stateful_set: ObjectKey) -> ObjectKey:
+    """Return the key of the ControllerRevision that holds the predecessor of a StatefulSet."""
+    return ObjectKey(stateful_set.namespace, f"{stateful_set.name}.predecessor")
+
+
+def saving(owner: Owner, stored: Object) -> Write:
+    """Return the creation of the ControllerRevision that holds a copy of `stored`."""
+    key = revision_key(stored.key)
+    metadata: Json = {"name": key.name, "namespace": key.namespace, "resourceVersion": ""}
+    if owner.can_be_referenced(key.namespace):
+        metadata["ownerReferences"] = [owner_reference(owner.obj, block_owner_deletion=False)]
+    body = {"metadata": metadata, "revision": stored.generation, "data": stored.to_dict() | {"status": None}}
+    return Write("create", body, "created", "its StatefulSet is about to be replaced")
+
+
+def predecessor_in(revision: Object | None, owner: Owner) -> Json | None:
+    """Return the StatefulSet that `saving` has stored, unless that was the child of another owner."""
+    saved: Json = revision.to_dict().get("data", {}) if revision is not None else {}
+    return saved if saved.get("metadata", {}).get("annotations", {}).get(marks.OWNER) == str(owner.obj.key) else None
+
+
+def successor(body: Json, predecessor: Json, manager: str) -> Json:
+    """Return `body` with all labels, annotations and fields of `predecessor` that an apply of `body` would keep."""
+    ours, theirs = fields.applied(predecessor, manager) or {}, fields.of_others(predecessor, manager)
+    metadata = {name: marks.without_marks(predecessor["metadata"]).get(name, {}) for name in ("labels", "annotations")}
+    result: Json = fields.after_apply({"metadata": metadata, "spec": predecessor["spec"]}, body, ours, theirs)
+    spec, desired = dict(result.get("spec", {})), body.get("spec", {})
+    if marks.WHEN_DELETED in predecessor["metadata"].get("annotations", {}):
+        spec[_POLICY] = spec.get(_POLICY, {}) | {"whenDeleted": _when_deleted(desired, predecessor)}
+    if desired.get("updateStrategy", {}).get("type") == "OnDelete":  # the default of rollingUpdate would be invalid
+        spec["updateStrategy"] = desired["updateStrategy"]
+    return result | {"spec": spec}
+
+
+def inheriting(creation: Write, body: Json) -> Write:
+    """Return the creation of `body`, which has more than the manifest. `disown` has to follow."""
+    annotations = body["metadata"]["annotations"] | {marks.DIGEST: _INHERITING}
+    return replace(creation, body=body | {"metadata": body["metadata"] | {"annotations": annotations}}, last=False)
+
+
+def disown(owner: Owner, child: Desired, stored: Object) -> Write | None:
+    """Return the write that gives up the inherited fields of a new StatefulSet, or our next apply would remove them.
+
+    The write also clears the digest, so that the *next* reconcile applies its manifest. This reconcile must not: its
+    function has not seen the StatefulSet, and may have guessed the replicas.
+    """
+    if stored.annotations.get(marks.DIGEST) != _INHERITING:
+        return None
+    entries = fields.restrict(stored.to_dict(), plan.body_of(owner, child, stored), owner.reconciler)
+    metadata = {"managedFields": entries, "annotations": {marks.DIGEST: ""}, **plan.preconditions(stored)}
+    return Write("patch", {"metadata": metadata}, "reassigned the fields of", "it has inherited some of them")
+
+
+def _when_deleted(desired_spec: Json, stored: Json) -> str:
+    """Return the policy of the manifest, or else the policy that `retain_claims` has suspended."""
+    return str(desired_spec.get(_POLICY, {}).get("whenDeleted", stored["metadata"]["annotations"][marks.WHEN_DELETED]))
+
+
+def _policy_patch(stored: Object, when_deleted: str, *, suspended: str | None) -> Json:
+    metadata = {"annotations": {marks.WHEN_DELETED: suspended}, **plan.preconditions(stored)}
+    return {"metadata": metadata, "spec": {_POLICY: {"whenDeleted": when_deleted}}}
