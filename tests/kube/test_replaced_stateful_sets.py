@@ -16,8 +16,9 @@ import pytest
 
 from informers import ApiError, NotFoundError
 from pysedna.controller import TemporaryError
-from pysedna.controller.children.kinds.stateful_set.pods import CLAIM
-from pysedna.controller.children.marks import HELD_FOR, PAUSED, REPLICAS
+from pysedna.controller.children.kinds.stateful_set.claims import CLAIM
+from pysedna.controller.children.kinds.stateful_set.succession import REVISION
+from pysedna.controller.children.marks import HELD_FOR, PAUSED
 from pysedna.testing import ControlPlane, reconcile_once
 from tests.controller.children.apps import APP, MAP, POD, STATEFUL_SET, App, Json, child, condition, definition
 from tests.controller.children.test_replacement import claim, database
@@ -73,14 +74,20 @@ class Database(App):
         eventually(is_done, "the StatefulSet is ready and owns its claims", interval=0.1)
 
     def stop_in_the_gap(self, new: Json) -> None:
-        self.step(new)
+        self.begin_replacement(new)
         eventually(lambda: self.get(STATEFUL_SET) is None, "the StatefulSet is gone")
+
+    def begin_replacement(self, new: Json) -> None:
+        def is_deleted() -> bool:
+            self.step(new)
+            return (stored := self.get(STATEFUL_SET)) is None or stored.deletion_timestamp is not None
+
+        eventually(is_deleted, "the StatefulSet is at rest, and has been deleted", interval=0.1)
 
 
 @pytest.mark.parametrize(
     ("new", "keeps_pods"),
     [
-        pytest.param(manifest(claim(size="2Gi")), True, id="size"),
         pytest.param(manifest(podManagementPolicy="Parallel"), True, id="podManagementPolicy"),
         pytest.param(manifest(podManagementPolicy="Parallel", replicas=None), True, id="replicas left to a scaler"),
         pytest.param(manifest(selector={"matchLabels": {"tier": "db"}}), True, id="selector that still matches"),
@@ -105,7 +112,7 @@ def test_ready_says_what_each_step_waits_for(plane: ControlPlane) -> None:
     db, new = Database(plane), manifest(**OTHER_SELECTOR)
     set_finalizers(STATEFUL_SET, "a", "example.com/slow")
     set_finalizers(POD, "a-0", "example.com/slow")
-    db.step(new)
+    db.begin_replacement(new)
     eventually(lambda: "orphan" not in db.get(STATEFUL_SET).finalizers, "its dependents are orphaned")
     assert "it is being deleted" in db.step(new)["message"]
     set_finalizers(STATEFUL_SET, "a")
@@ -125,7 +132,7 @@ def test_a_change_that_is_undone_in_the_gap_restarts_nothing(plane: ControlPlane
 
 def test_an_owner_that_is_deleted_in_the_gap_takes_the_pods_with_it(plane: ControlPlane) -> None:
     db = Database(plane, MAP)  # the garbage collector needs up to 30 s to discover a custom kind
-    db.stop_in_the_gap(manifest(claim(size="2Gi")))
+    db.stop_in_the_gap(manifest(podManagementPolicy="Parallel"))
     db.client.resource(MAP).delete(db.key)
     eventually(lambda: not db.all(POD), "the pods are gone")
     assert db.uids(CLAIM) == db.claims
@@ -149,7 +156,7 @@ def test_the_size_from_an_autoscaler_is_kept_although_no_pod_is_left(plane: Cont
     db.client.resource(POD).delete_collection(namespace=db.namespace)
     db.step(new)
     assert db.get(STATEFUL_SET)["spec"]["replicas"] == replicas
-    assert REPLICAS not in str(db.get().annotations)
+    assert not [each for each in db.all(REVISION) if each.name.endswith("predecessor")]
 
 
 def test_pods_that_were_orphaned_by_hand_are_not_scaled_away_with_their_claims(plane: ControlPlane) -> None:
@@ -170,14 +177,14 @@ def test_a_paused_pod_is_not_deleted(plane: ControlPlane) -> None:
 
 
 def test_a_size_that_no_claim_has_got_can_be_taken_back(plane: ControlPlane) -> None:
-    db, larger = Database(plane), manifest(claim(size="2Gi"))
+    db, larger = Database(plane), manifest(claim(size="2Gi"), podManagementPolicy="Parallel")
     db.stop_in_the_gap(larger)  # the claims are not bound yet, so nothing refuses
-    db.roll_out(larger)
+    db.step(larger)
     db.client.resource(CLAIM).patch(f"{db.namespace}/data-a-0", {"status": {"phase": "Bound"}}, subresource="status")
     with pytest.raises(TemporaryError, match="cannot grow to 2Gi"):
         db.step(larger)
-    db.stop_in_the_gap(manifest())
-    db.roll_out(manifest())
+    db.stop_in_the_gap(smaller := manifest(podManagementPolicy="Parallel"))
+    db.roll_out(smaller)
     assert (db.uids(POD), db.uids(CLAIM)) == (db.pods, db.claims)
 
 
@@ -228,5 +235,5 @@ def test_a_shop_grows_if_its_storage_class_allows_that_and_never_shrinks(plane: 
         assert (state(), sets.get(f"{key}-db").uid, sets.get(f"{key}-db").deletion_timestamp) == (before, old, None)
 
     classes.patch("disks", {"allowVolumeExpansion": True})
-    eventually(lambda: resize("20Gi") or sets.get(f"{key}-db").uid != old, retry_on=(TemporaryError, NotFoundError))
-    assert state() == (*before[:2], "20Gi")
+    eventually(lambda: resize("20Gi") or True, retry_on=(TemporaryError,))
+    assert (state(), sets.get(f"{key}-db").uid) == ((*before[:2], "20Gi"), old)

@@ -7,7 +7,7 @@ import pytest
 from informers import Object
 from pysedna.controller import TemporaryError
 from pysedna.controller.children.kinds import rules_for
-from pysedna.controller.children.kinds.stateful_set.pods import CLAIM, shrinkage
+from pysedna.controller.children.kinds.stateful_set.claims import CLAIM
 from pysedna.controller.children.marks import ChildId
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import MAP, STATEFUL_SET, App, Json, child, definition, job, workload
@@ -46,18 +46,6 @@ def test_the_effect_of_a_replacement(old: Json, new: Json, outcome: str, reason:
     assert reason in effect.message
 
 
-@pytest.mark.parametrize(
-    ("old", "new", "stored", "obstacle"),
-    [
-        pytest.param("1Gi", "1G", "1Gi", "the volume data cannot shrink from 1Gi to 1G", id="smaller"),
-        pytest.param("2Gi", "1Gi", "1Gi", "", id="the claim has never grown"),
-        pytest.param("1Gi", "1024Mi", "5Gi", "", id="the claim was enlarged by hand"),
-    ],
-)
-def test_a_template_cannot_shrink_below_its_claim(old: str, new: str, stored: str, obstacle: str) -> None:
-    assert shrinkage(database(claim(size=old))["spec"], claim(size=new), claim(size=stored)) == obstacle
-
-
 def test_a_child_that_is_marked_to_be_kept_is_not_replaced() -> None:
     app, metadata = App(FakeClient(definition())), {"name": "a", "annotations": {"pysedna.io/keep": "true"}}
     app.apply([child(MAP, metadata=metadata, immutable=True, data={"a": "1"})], replace=True)
@@ -65,8 +53,8 @@ def test_a_child_that_is_marked_to_be_kept_is_not_replaced() -> None:
         app.apply([child(MAP, metadata=metadata, immutable=True, data={"a": "2"})], replace=True)
 
 
-def test_the_error_about_a_stateful_set_says_how_to_grow_a_volume() -> None:
+def test_the_error_about_a_stateful_set_says_what_a_replacement_keeps() -> None:
     app = App(FakeClient(definition()))
     app.apply([database()])
-    with pytest.raises(TemporaryError, match=r"replace=True.*docs/howto/grow-a-volume\.md"):
-        app.apply([database(claim(size="2Gi"))])
+    with pytest.raises(TemporaryError, match=r"replace=True.*keeps its claims"):
+        app.apply([database(serviceName="db")])
