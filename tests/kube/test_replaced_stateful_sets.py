@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 
 from informers import ApiError, NotFoundError
-from pysedna.controller import TemporaryError
+from pysedna.controller import Context, Owns, TemporaryError
 from pysedna.controller.children.kinds.stateful_set.claims import CLAIM
 from pysedna.controller.children.kinds.stateful_set.succession import REVISION
 from pysedna.controller.children.marks import HELD_FOR, PAUSED
@@ -237,3 +237,115 @@ def test_a_shop_grows_if_its_storage_class_allows_that_and_never_shrinks(plane: 
     classes.patch("disks", {"allowVolumeExpansion": True})
     eventually(lambda: resize("20Gi") or True, retry_on=(TemporaryError,))
     assert (state(), sets.get(f"{key}-db").uid) == ((*before[:2], "20Gi"), old)
+
+
+PARALLEL: Json = {"podManagementPolicy": "Parallel"}
+RESTARTED = {"metadata": {"annotations": {"kubectl.kubernetes.io/restartedAt": "2026-01-01T00:00:00Z"}}}
+
+
+def with_image(new: Json, image: str) -> Json:
+    new["spec"]["template"]["spec"]["containers"][0]["image"] = image
+    return new
+
+
+def partition(number: int) -> Json:
+    return {"updateStrategy": {"rollingUpdate": {"partition": number}}}
+
+
+@pytest.mark.parametrize("has_managers", [True, False], ids=["as written", "restored without managedFields"])
+def test_the_successor_keeps_what_others_have_set_and_restarts_no_pod(plane: ControlPlane, has_managers: bool) -> None:
+    db, new = Database(plane), manifest(**PARALLEL)
+    containers = [{"name": "main", "env": [{"name": "DEBUG", "value": "1"}]}, {"name": "proxy", "image": "proxy:1"}]
+    spec = {
+        "minReadySeconds": 0,
+        "revisionHistoryLimit": 3,
+        "template": RESTARTED | {"spec": {"containers": containers}},
+    }
+    db.edit(STATEFUL_SET, {"metadata": {"labels": {"team": "data"}}, "spec": spec}, type="strategic")
+    if not has_managers:
+        db.edit(STATEFUL_SET, {"metadata": {"managedFields": [{}]}})
+    eventually(lambda: db.roll_out(manifest()) or db.uids(POD).isdisjoint(db.pods), "the edit is rolled out")
+    pods, before = db.uids(POD), db.get(STATEFUL_SET).to_dict()
+    db.stop_in_the_gap(new)
+    db.roll_out(new)
+    db.roll_out(new := manifest(**PARALLEL, minReadySeconds=0))  # a later apply must not remove them either
+    after = db.get(STATEFUL_SET).to_dict()
+    assert (after["spec"], after["metadata"]["labels"]) == (before["spec"] | PARALLEL, before["metadata"]["labels"])
+    assert db.uids(POD) == pods
+
+
+def test_the_successor_lacks_what_the_manifest_has_dropped(plane: ControlPlane) -> None:
+    db, new = Database(plane), manifest(**PARALLEL, updateStrategy={"type": "OnDelete"})
+    db.roll_out(manifest(revisionHistoryLimit=3))
+    db.stop_in_the_gap(new)
+    db.roll_out(new)
+    assert db.get(STATEFUL_SET)["spec"]["revisionHistoryLimit"] == 10
+
+
+def test_a_replacement_waits_until_a_partition_no_longer_holds_a_rollout(plane: ControlPlane) -> None:
+    db = Database(plane)
+    db.roll_out(with_image(manifest(**partition(1)), "web:2"))
+    uid, held = db.get(STATEFUL_SET).uid, with_image(manifest(**partition(1), **PARALLEL), "web:2")
+    eventually(lambda: "the partition 1 holds a rollout" in db.step(held)["message"])
+    assert (db.get(STATEFUL_SET).uid, db.get(POD, "a-0").uid in db.pods) == (uid, True)
+    db.stop_in_the_gap(released := with_image(manifest(**partition(0), **PARALLEL), "web:2"))
+    db.roll_out(released)
+    assert db.uids(CLAIM) == db.claims
+
+
+def test_a_replacement_does_not_start_a_partitioned_rollout(plane: ControlPlane) -> None:
+    db, new = Database(plane), with_image(manifest(**partition(1), **PARALLEL), "web:2")
+    eventually(lambda: "would hold the new pod template" in db.step(new)["message"])
+    assert db.get(STATEFUL_SET).deletion_timestamp is None
+
+
+def test_no_claim_refers_to_the_stateful_set_when_that_is_deleted(plane: ControlPlane) -> None:
+    db = Database(plane)
+    db.edit(STATEFUL_SET, {"metadata": {"finalizers": ["example.com/slow"]}})
+    assert "its controller has not seen its latest spec" in db.step(manifest(**PARALLEL))["message"]
+    assert db.get(STATEFUL_SET)["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Retain"
+    db.begin_replacement(manifest(**PARALLEL))
+    assert [each.owner_references for each in db.all(CLAIM)] == [(), ()]
+
+
+@pytest.mark.parametrize("is_undone", [True, False], ids=["undone", "replaced"])
+@pytest.mark.parametrize("policy", [DELETE, None], ids=["in the manifest", "set by others"])
+def test_the_retention_policy_comes_back(plane: ControlPlane, policy: Json | None, is_undone: bool) -> None:
+    def version(**spec: Any) -> Json:
+        return database(replicas=2, persistentVolumeClaimRetentionPolicy=policy, **spec)
+
+    def when_deleted() -> str:
+        return str(db.get(STATEFUL_SET)["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"])
+
+    db = Database(plane)
+    db.step(version())
+    db.edit(STATEFUL_SET, {"spec": {"persistentVolumeClaimRetentionPolicy": DELETE}})
+    eventually(lambda: db.step(version(**PARALLEL)) and when_deleted() == "Retain")
+    if not is_undone:
+        db.stop_in_the_gap(version(**PARALLEL))
+    db.roll_out(version() if is_undone else version(**PARALLEL))
+    assert (when_deleted(), db.uids(CLAIM)) == ("Delete", db.claims)
+
+
+@pytest.mark.parametrize("replace", [True, False])
+@pytest.mark.parametrize("guess", [None, 1], ids=["no replicas", "copied from the child"])
+def test_a_stateful_set_starts_as_large_as_its_pods(plane: ControlPlane, guess: int | None, replace: bool) -> None:
+    def reconcile(obj: Json, context: Context) -> None:
+        existing = context.children(STATEFUL_SET)
+        context.apply_children([manifest(replicas=existing[0]["spec"]["replicas"] if existing and guess else guess)])
+
+    db = Database(plane)
+    db.client.resource(STATEFUL_SET).delete(db.key, propagation="Orphan")
+    eventually(lambda: db.get(STATEFUL_SET) is None, "the StatefulSet is gone")
+    for _ in range(3):
+        db.reconcile(reconcile, Owns(STATEFUL_SET, replace=replace))
+        assert db.get(STATEFUL_SET)["spec"]["replicas"] == 2
+
+
+def test_fewer_replicas_than_pods_are_applied_once_the_function_has_seen_the_stateful_set(plane: ControlPlane) -> None:
+    db = Database(plane)
+    db.client.resource(STATEFUL_SET).delete(db.key, propagation="Orphan")
+    eventually(lambda: db.get(STATEFUL_SET) is None, "the StatefulSet is gone")
+    for expected in (2, 1):
+        db.step(manifest(replicas=1))
+        assert db.get(STATEFUL_SET)["spec"]["replicas"] == expected
