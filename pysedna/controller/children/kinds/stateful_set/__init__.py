@@ -170,6 +170,7 @@ class StatefulSetRules(KindRules):
 
     def follow_up(self, child: Desired, stored: Object) -> str:
         """Finish a replacement, and resize the claims. Return what `stored` still waits for."""
+        self._memory.followed_up.pop(child.id, None)
         waiting = self._finish_replacement(child, stored) if child.owns.replace else ""
         is_done, resizing = self._resize_claims(child, stored)
         if stored.annotations.get(DIGEST) == "" and not child.read:
