@@ -2,6 +2,8 @@
 
 import base64
 import json
+import os
+import socket
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -11,6 +13,7 @@ from typing import Any
 import pytest
 
 from pysedna.testing.cluster import LocalCluster
+from tests.support.kubectl import require_kubectl
 
 pytestmark = pytest.mark.slow
 
@@ -91,6 +94,42 @@ FAILING = {
     "leak": "(print(password(context)), context.log.error(password(context)), int(password(context)))",
 }
 
+OTHER_CLIENTS = """
+import aiohttp, kubernetes, lightkube, requests
+from lightkube.resources.core_v1 import Secret
+
+LIGHTKUBE, OFFICIAL = lightkube.Client(), kubernetes.client.CoreV1Api(kubernetes.config.new_client_from_config())
+URL = EARLY.server + "/api/v1/namespaces/default/secrets/login"
+PROGRAM = "import lightkube.resources.core_v1 as v1; __import__('lightkube').Client().delete(v1.Secret, 'login')"
+DELETE = ["kubectl", "delete", "secret", "login"]
+
+async def with_aiohttp():
+    async with aiohttp.ClientSession() as session:
+        await session.delete(URL)
+
+def after_assignment():
+    os.environ["KUBECONFIG"] = os.environ["KUBECONFIG"]
+    os.system(" ".join(DELETE))
+"""
+IN_PYTHON = {
+    "lightkube-from-import": "LIGHTKUBE.delete(Secret, 'login')",
+    "lightkube": "lightkube.Client().delete(Secret, 'login')",
+    "lightkube-async": "lightkube.AsyncClient().delete(Secret, 'login')",
+    "official": "OFFICIAL.delete_namespaced_secret('login', 'default')",
+    "requests": "swallowed(lambda: requests.delete(URL))",
+    "by-name": "requests.delete(URL.replace('127.0.0.1', 'localhost'))",
+    "aiohttp": "with_aiohttp()",
+    "python-program": "subprocess.run([sys.executable, '-c', PROGRAM])",
+}
+WITH_KUBECTL = {
+    "kubectl": "subprocess.run(DELETE)",
+    "kubectl-environment": "subprocess.run(DELETE, env=os.environ | {'A': 'b'})",
+    "kubectl-shell": "os.system(' '.join(DELETE))",
+    "kubectl-assignment": "after_assignment()",
+    "kubectl-spawn": "os.waitpid(os.posix_spawnp('kubectl', DELETE, os.environ), 0)",
+    "kubectl-file": "subprocess.run([*DELETE, '--kubeconfig', os.environ['KUBECONFIG']])",
+    "kubectl-server": "subprocess.run([*DELETE, '-s', EARLY.server])",
+}
 
 HANG = """
 from pysedna.controller.diff import runner
@@ -112,6 +151,7 @@ class Operator:
         command = [sys.executable, "-B", "-m", "pysedna", "diff", "app.py", *arguments]
         command += [f"serviceaccount/{name}" for name in actions]
         environment = {"KUBECONFIG": self.cluster.kubeconfig, "PYTHONPATH": str(Path(__file__).parents[2])}
+        environment |= {"PATH": os.environ["PATH"], "HOME": str(self.folder)}
         return subprocess.run(
             command, cwd=self.folder, env=environment, capture_output=True, text=True, check=False, timeout=60
         )
@@ -123,7 +163,7 @@ class Operator:
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[LocalCluster]:
     with LocalCluster(nodes=()) as cluster:
-        for name in (*DRY, *REFUSED, *FAILING):
+        for name in (*DRY, *REFUSED, *FAILING, *IN_PYTHON, *WITH_KUBECTL):
             cluster.client.resource("v1", "ServiceAccount").create({"metadata": {"name": name, "namespace": "default"}})
         for name, value in (("login", PASSWORD), ("api", TOKEN)):
             secret = {"metadata": {"name": name, "namespace": "default"}, "stringData": {"password": value}}
@@ -167,6 +207,30 @@ def test_the_flag_allows_lifespans_and_subprocesses_but_writes_stay_dry_runs(ope
     ]
     assert (result.returncode, operator.version()) == (1, version)
     assert (operator.folder / "touched").exists()
+
+
+@pytest.mark.parametrize("actions", [IN_PYTHON, WITH_KUBECTL], ids=["Python", "kubectl"])
+def test_the_flag_lets_no_other_client_use_the_cluster(operator: Operator, actions: dict[str, str]) -> None:
+    if actions is WITH_KUBECTL:
+        require_kubectl()
+    version = operator.version()
+    result = operator.diff(actions, "--allow-side-effects", "--output=json", tail=OTHER_CLIENTS)
+    errors = {each["name"]: each["error"] for each in json.loads(result.stdout)["objects"]}
+    assert (result.returncode, operator.version()) == (2, version)
+    assert {name for name, error in errors.items() if error.startswith("it tried to")} == actions.keys(), errors
+
+
+def test_the_flag_lets_no_other_client_write_during_the_import(operator: Operator) -> None:
+    version, tail = operator.version(), f"{OTHER_CLIENTS}\nswallowed(lambda: requests.delete(URL))"
+    result = operator.diff({"exit": "None"}, "--allow-side-effects", tail=tail)
+    assert (result.returncode, operator.version()) == (2, version)
+    assert "with a client other than pysedna's" in result.stdout
+
+
+def test_the_flag_allows_connections_to_other_servers(operator: Operator) -> None:
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        action = f"socket.create_connection({server.getsockname()}).close()"
+        assert operator.diff({"connection": action}, "--allow-side-effects").returncode == 0
 
 
 @pytest.mark.parametrize(

@@ -67,8 +67,8 @@ class DiffOptions:
 @click.option(
     "--allow-side-effects",
     is_flag=True,
-    help="Run lifespans, and allow other connections and subprocesses. What they do is real, even with kubectl or "
-    "another Kubernetes client, so check context.dry_run.",
+    help="Run lifespans, and allow subprocesses and connections outside the cluster. What they do is real, so check "
+    "context.dry_run. Other Kubernetes clients, such as lightkube or kubectl, still cannot use the cluster.",
 )
 @click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text", help="Output format.")
 @connection_options
@@ -82,8 +82,9 @@ def command(**values: Any) -> None:
     are refused. So are lifespans, other connections and subprocesses; the object is then reported as not previewed.
     Finalizers, tasks, runnables and the webhooks of CONTROLLER do not run. Logs and prints are discarded.
 
-    This guard does not cover files, processes that multiprocessing spawns, or libraries that connect from C, such as
-    psycopg, grpcio and uvloop. Skip those if context.dry_run is true.
+    This guard does not cover files, processes that multiprocessing spawns, libraries that connect from C, such as
+    psycopg, grpcio and uvloop, or a program that finds the cluster without $KUBECONFIG. Skip those if context.dry_run
+    is true.
 
     The exit code is 0 without changes, 1 with changes, and 2 if a write is refused or an object was not previewed.
     """
@@ -138,9 +139,10 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
     from pysedna.controller.diff.guard import restrict_process
     from pysedna.controller.diff.runner import Runner
 
-    restrict_process(dry_run, allow_side_effects=options.allow_side_effects)
-    module, name = ControllerModule(options.controller), options.name or options.controller.default_name
+    restrict_process(dry_run, allow_side_effects=options.allow_side_effects, kubeconfig=options.kubeconfig)
     with connect(options.kubeconfig, options.context) as client:
+        client.raw("GET", "/version")  # shows the guard the route to the cluster, before the operator's code runs
+        module, name = ControllerModule(options.controller), options.name or options.controller.default_name
         # A misspelled namespace lists no objects, which would look like "no changes". So let NotFoundError through.
         for namespace in options.namespaces:
             with contextlib.suppress(ForbiddenError):  # an operator rarely has the permission to read namespaces

@@ -1,7 +1,8 @@
 """Finds out what the reconcilers of a manager would change, and stores nothing. `pysedna diff` shows the result.
 
 1. `guard` restricts the process before the operator is imported: its clients get the backend of `dry_run`, and it can
-   neither open other connections nor start programs.
+   neither open other connections nor start programs. If the user allows those, `api_servers` and `decoy` still keep
+   other Kubernetes clients away from the cluster.
 2. `runner` reconciles each object once. `dry_run` sends the writes as dry runs, and keeps the results in a `Recording`.
 3. `changes` compares each result with the stored object, and `effects` tells what that means for pods and data.
 4. `report` groups and counts the changes.

@@ -1,51 +1,120 @@
 """Keeps the operator's own code from changing anything while it is previewed.
 
+By default, that code can neither open connections nor start programs. If the user allows side effects, it can do both,
+but it still cannot reach a cluster except through our clients: connections to `ApiServers` are rejected, and
+subprocesses are directed to a `Decoy`.
+
 It prevents accidents, and is not a sandbox: audit hooks see neither libraries written in C nor code that evades them.
 """
 
 from __future__ import annotations
 
+import functools
 import inspect
+import os
+import re
+import subprocess
 import sys
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from informers.rest import wrap_new_clients
+from pysedna.controller.diff.api_servers import ApiServers
+from pysedna.controller.diff.decoy import Decoy
 from pysedna.controller.diff.dry_run import DryRun
 
 WITHOUT_FLAG = "without --allow-side-effects"
 
 _CONNECTIONS = frozenset({"socket.connect", "socket.sendto", "socket.sendmsg"})
 _CALLERS_OF_HOOKS = frozenset({"Transport._trace", "Transport._report_warnings"})  # on_request and on_warning
-_PROGRAMS = frozenset(
-    {
-        "subprocess.Popen",
-        "_posixsubprocess.fork_exec",
-        "os.system",
-        "os.exec",
-        "os.posix_spawn",
-        "os.fork",
-        "os.forkpty",
-    }
-)
+# The events that start a program, with the positions of its command line and its environment among their arguments.
+_PROGRAMS: Mapping[str, tuple[int | None, int | None]] = {
+    "subprocess.Popen": (1, 3),
+    "_posixsubprocess.fork_exec": (1, None),
+    "os.system": (0, None),
+    "os.exec": (1, 2),
+    "os.posix_spawn": (1, 2),
+    "os.fork": (None, None),
+    "os.forkpty": (None, None),
+}
+_CHOOSES_CLUSTER = re.compile(r"kubeconfig|--(kube-)?context|--kube-apiserver", re.IGNORECASE)
 
 
-def restrict_process(dry_run: DryRun, *, allow_side_effects: bool) -> None:
+def restrict_process(dry_run: DryRun, *, allow_side_effects: bool, kubeconfig: str | None) -> None:
     """Make dry runs of the writes of all new clients. This cannot be undone, so it covers threads that linger too.
 
-    :param allow_side_effects: do not refuse other connections and subprocesses
+    Send one request before the operator is imported. The guard learns from it by which route the cluster is reached.
+
+    :param allow_side_effects: allow subprocesses, and connections to anything but an API server
+    :param kubeconfig: the file that the user has chosen, if any
     """
-
-    def audit(event: str, arguments: tuple[Any, ...]) -> None:
-        # The arguments of a program are not shown, because they may contain a password.
-        if event in _PROGRAMS and not _is_in_client():
-            dry_run.refuse(f"start a subprocess {WITHOUT_FLAG}")
-        if event in _CONNECTIONS and not _is_in_client():
-            address = ":".join(map(str, arguments[1][:2])) if isinstance(arguments[1], tuple) else arguments[1]
-            dry_run.refuse(f"connect to {address} {WITHOUT_FLAG}")
-
+    decoy = None
+    if allow_side_effects:
+        decoy = Decoy(lambda: dry_run.recording.refusals.append("use the cluster from a subprocess"))
+        _add_to_subprocesses(decoy.environment)
     wrap_new_clients(dry_run.wrap)
-    if not allow_side_effects:
-        sys.addaudithook(audit)
+    sys.addaudithook(_Guard(dry_run, ApiServers(kubeconfig), decoy).audit)
+
+
+class _Guard:
+    """An audit hook. `decoy` is None unless side effects are allowed."""
+
+    def __init__(self, dry_run: DryRun, servers: ApiServers, decoy: Decoy | None) -> None:
+        self._dry_run, self._servers, self._decoy = dry_run, servers, decoy
+
+    def audit(self, event: str, arguments: tuple[Any, ...]) -> None:
+        if event == "socket.getaddrinfo":  # only here do we see the name of a server, which may have many addresses
+            self._check_address(*arguments[:2])
+        elif event in _CONNECTIONS:
+            self._check_connection(arguments[1])
+        elif event in _PROGRAMS and not _is_in_client():
+            self._check_program(*(None if index is None else arguments[index] for index in _PROGRAMS[event]))
+
+    def _check_address(self, host: object, port: object) -> None:
+        if _is_in_client():
+            self._servers.add(host, port)
+        elif self._servers.has(host, port):
+            self._dry_run.refuse("connect to the cluster with a client other than pysedna's")
+
+    def _check_connection(self, address: object) -> None:
+        if isinstance(address, tuple):
+            self._check_address(*address[:2])
+            address = f"{address[0]}:{address[1]}"
+        if self._decoy is None and not _is_in_client():
+            self._dry_run.refuse(f"connect to {address} {WITHOUT_FLAG}")
+
+    def _check_program(self, command: Any, environment: Mapping[Any, Any] | None) -> None:
+        # The arguments of a program are not shown, because they may contain a password.
+        if self._decoy is None:
+            self._dry_run.refuse(f"start a subprocess {WITHOUT_FLAG}")
+        words = [*map(os.fsdecode, command if isinstance(command, list | tuple) else [command or ""])]
+        if any(map(_CHOOSES_CLUSTER.search, words)) or self._servers.are_named_in(words):
+            self._dry_run.refuse("start a subprocess whose arguments choose a cluster")
+        if environment is None:
+            _export(self._decoy.environment)  # the operator may have assigned to os.environ since
+        elif any(environment.get(name) != value for name, value in self._decoy.environment.items()):
+            self._dry_run.refuse("start a program with its own environment, other than through the module subprocess")
+
+
+def _add_to_subprocesses(variables: Mapping[str, str]) -> None:
+    """Give all subprocesses these variables, except for credential plugins. `os.environ` stays as it is."""
+    original: Callable[..., None] = subprocess.Popen.__init__
+
+    @functools.wraps(original)
+    def init(*arguments: Any, env: Mapping[Any, Any] | None = None, **options: Any) -> None:
+        if not _is_in_client():
+            given = os.environ if env is None else env
+            env = {**{os.fsdecode(name): value for name, value in given.items()}, **variables}
+        original(*arguments, env=env, **options)
+
+    subprocess.Popen.__init__ = init  # type: ignore[method-assign]
+    _export(variables)
+
+
+def _export(variables: Mapping[str, str]) -> None:
+    """Set the variables that a subprocess inherits. Our own clients read `os.environ`, which does not show them."""
+    for name, value in variables.items():
+        os.putenv(name, value)
 
 
 def _is_in_client() -> bool:

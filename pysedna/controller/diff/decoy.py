@@ -1,0 +1,63 @@
+"""`Decoy`: the API server that subprocesses find in their environment in place of the real one.
+
+We cannot see the connections of another process, but kubectl, helm and the client libraries all look for their cluster
+in the same variables. The decoy has no credentials and forwards nothing. It only reports each request, so that an
+object counts as not previewed even if the function ignores the exit code of the program.
+"""
+
+from __future__ import annotations
+
+import json
+import tempfile
+import threading
+from collections.abc import Callable
+from http import HTTPStatus
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+
+class Decoy:
+    """Listens on the loopback interface until the process exits, because a subprocess may be started until then.
+
+    :param on_request: called for each connection, before the client gets its answer
+    """
+
+    def __init__(self, on_request: Callable[[], None]) -> None:
+        class Handler(BaseHTTPRequestHandler):
+            def handle(self) -> None:
+                on_request()
+                super().handle()
+
+            def do_GET(self) -> None:
+                self.send_error(HTTPStatus.FORBIDDEN, "pysedna diff does not let subprocesses use the cluster")
+
+            do_POST = do_PUT = do_PATCH = do_DELETE = do_GET  # noqa: N815 - the names that the base class calls
+
+            def log_message(self, *arguments: object, **options: object) -> None:
+                """Keep the terminal free for the preview."""
+
+        server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        threading.Thread(target=server.serve_forever, name="decoy", daemon=True).start()
+        url = f"http://127.0.0.1:{server.server_port}"
+        self._directory = tempfile.TemporaryDirectory(prefix="pysedna-diff-")  # removed at the exit
+        kubeconfig = Path(self._directory.name, "config")
+        kubeconfig.write_text(json.dumps(_kubeconfig(url)))
+        self.environment = {
+            "KUBECONFIG": str(kubeconfig),
+            "KUBERNETES_SERVICE_HOST": "127.0.0.1",
+            "KUBERNETES_SERVICE_PORT": str(server.server_port),
+            "HELM_KUBEAPISERVER": url,
+            "HELM_KUBECONTEXT": "decoy",
+        }
+        """The variables that lead a client here."""
+
+
+def _kubeconfig(url: str) -> dict[str, object]:
+    return {
+        "apiVersion": "v1",
+        "kind": "Config",
+        "current-context": "decoy",
+        "contexts": [{"name": "decoy", "context": {"cluster": "decoy", "user": "decoy"}}],
+        "clusters": [{"name": "decoy", "cluster": {"server": url}}],
+        "users": [{"name": "decoy", "user": {"token": "none"}}],
+    }
