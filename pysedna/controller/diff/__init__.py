@@ -4,7 +4,8 @@
    neither open other connections nor start programs. If the user allows those, `api_servers` and `decoy` still keep
    other Kubernetes clients away from the cluster.
 2. `runner` reconciles each object once. `dry_run` sends the writes as dry runs, and keeps the results in a `Recording`.
-3. `changes` compares each result with the stored object, and `effects` tells what that means for pods and data.
+3. `changes` compares each result with the stored object, and `effects` tells what that means for pods and data. For
+   a workload, that depends on the pods and claims that `dependents` reads.
 4. `report` groups and counts the changes.
 
 Invariants:

@@ -9,7 +9,7 @@ from typing import Any, Literal
 from informers import Json
 from pysedna.controller.children import marks
 from pysedna.controller.children.marks import ChildId
-from pysedna.controller.diff.effects import JOB, Effect, effects, replacement_of
+from pysedna.controller.diff.effects import JOB, NO_DEPENDENTS, Dependents, Effect, effects, replacement_of
 from pysedna.controller.diff.recording import RecordedObject
 
 Redact = Callable[[str], str]
@@ -33,7 +33,7 @@ class Change:
     """What would happen to one object.
 
     :param action: with "refused" and "held", the object stays as it is
-    :param reason: why it stays, or what its replacement does to pods and claims
+    :param reason: why it stays, or why the change has its effects
     """
 
     action: Literal["create", "change", "replace", "delete", "refused", "held"]
@@ -45,9 +45,12 @@ class Change:
     reason: str = ""
 
 
-def change_of(child: ChildId, entry: RecordedObject, redact: Redact) -> Change | None:
+def change_of(
+    child: ChildId, entry: RecordedObject, redact: Redact, dependents: Dependents = NO_DEPENDENTS
+) -> Change | None:
     """Return the change in `entry`; None if only the status or our own marks would change."""
-    change = Change("change", child.kind, *child.key, tuple(effects(child, entry)))
+    found = effects(child, entry, dependents)
+    change = Change("change", child.kind, *child.key, tuple(found), reason="; ".join(filter(None, found.values())))
     if entry.after is None:
         return replace(change, action="delete")
     before, after = (_visible(child, each or {}, is_new=entry.is_new) for each in (entry.before, entry.after))
@@ -55,9 +58,9 @@ def change_of(child: ChildId, entry: RecordedObject, redact: Redact) -> Change |
     if entry.before is None:
         return replace(change, action="create", name=_stable_name(entry.after["metadata"]))
     if entry.is_deleted:
-        return replace(
-            change, action="replace", reason=replacement_of(entry).message if entry.propagation == "Orphan" else ""
-        )
+        # The message says that the claims are kept, so it must not stand beside a scale-down that deletes some.
+        has_message = entry.propagation == "Orphan" and not change.reason
+        return replace(change, action="replace", reason=replacement_of(entry).message if has_message else change.reason)
     return change if change.fields else None
 
 

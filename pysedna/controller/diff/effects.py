@@ -1,9 +1,15 @@
-"""What a change means for pods and data. Pure."""
+"""What a change means for pods and data. Pure.
+
+The rules follow the workload controllers of kube-controller-manager. A pod restarts if it is outdated after the change
+and nothing holds it back. So a change can restart pods without touching the template, by releasing a pending revision.
+Where the stored state does not tell whether a pod is outdated, the rules assume that it is.
+"""
 
 from __future__ import annotations
 
 import enum
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
 
 from informers import Json, Object
 from pysedna.controller.children.kinds import rules_for
@@ -12,8 +18,12 @@ from pysedna.controller.children.replacement import Replacement
 from pysedna.controller.children.retention import DATA, runs_pods
 from pysedna.controller.diff.recording import RecordedObject
 
-JOB = ("batch", "Job")
-_ROLLING = ("DaemonSet", "Deployment", "StatefulSet")
+JOB, STATEFUL_SET = ("batch", "Job"), ("apps", "StatefulSet")
+_ROLLING = (("apps", "DaemonSet"), ("apps", "Deployment"), STATEFUL_SET)
+_PLACEMENT = ("nodeName", "nodeSelector", "affinity", "tolerations")
+_NAMED = 5  # pods or claims in a reason
+_RELEASED = "an earlier change of the template has not reached {} yet, and nothing would hold it back"
+_ADOPTED = "it adopts pods that are already running, and restarts those that have another template"
 
 
 class Effect(enum.StrEnum):
@@ -30,42 +40,46 @@ class Effect(enum.StrEnum):
 
 HARMLESS = (Effect.KEEP, Effect.KEEP_CLAIMS)
 
-
-def effects(child: ChildId, entry: RecordedObject) -> Iterator[Effect]:
-    """Yield the effects of the change in `entry`."""
-    if child[:2] == JOB and entry.is_new and entry.after is not None:
-        yield Effect.RUN if entry.before is None else Effect.RUN_AGAIN
-    elif entry.before is None:
-        return
-    elif entry.is_deleted and (child[:2] in DATA or (child[:2] == ("", "Secret") and entry.after is None)):
-        yield Effect.DELETE_DATA
-    elif runs_pods(child) and child.group != "batch":
-        old, new = entry.before["spec"], (entry.after or {}).get("spec", {})
-        yield from _of_deletion(entry, old, new) if entry.is_deleted else _of_update(child.kind, old, new)
+Effects = dict[Effect, str]
+"""Each effect with its reason, which is empty if the changed fields explain the effect."""
 
 
-def _of_update(kind: str, old: Json, new: Json) -> Iterator[Effect]:
-    if kind in _ROLLING and _rolls(old, new):
-        yield Effect.RESTART
-    if kind == "Pod" and [each["image"] for each in old["containers"]] != [each["image"] for each in new["containers"]]:
-        yield Effect.RESTART
-    if new.get("replicas", 0) < old.get("replicas", 0):
-        yield Effect.STOP
-        if _deletes_claims(new, "whenScaled"):
-            yield Effect.DELETE_DATA
+@dataclass(frozen=True, slots=True)
+class Dependents:
+    """The metadata of the stored pods that a workload selects, and of the claims in its namespace."""
+
+    pods: Sequence[Object] = ()
+    claims: Sequence[Object] = ()
 
 
-def _of_deletion(entry: RecordedObject, old: Json, new: Json) -> Iterator[Effect]:
-    is_orphaning = entry.propagation == "Orphan"
-    if is_orphaning and (entry.after is None or replacement_of(entry).outcome == "pods adopted"):
-        yield from [*_of_update("StatefulSet", old, new or old)] or [Effect.KEEP]
-    elif old.get("replicas") != 0:
-        yield Effect.RESTART if new else Effect.STOP
-    if old.get("volumeClaimTemplates"):
-        if not is_orphaning and _deletes_claims(old, "whenDeleted"):
-            yield Effect.DELETE_DATA
-        elif not new or Effect.DELETE_DATA not in _of_update("StatefulSet", old, new):
-            yield Effect.KEEP_CLAIMS
+NO_DEPENDENTS = Dependents()
+
+
+def depends_on_pods(child: ChildId, entry: RecordedObject) -> bool:
+    """Whether `effects` needs `Dependents.pods` for this change."""
+    if entry.after is None or child[:2] not in _ROLLING:
+        return False
+    return entry.before is None or (child[:2] == STATEFUL_SET and _changes_spec(entry))
+
+
+def depends_on_claims(child: ChildId, entry: RecordedObject) -> bool:
+    """Whether `effects` needs `Dependents.claims` for this change."""
+    return child[:2] == STATEFUL_SET and entry.is_deleted and entry.propagation != "Orphan"
+
+
+def effects(child: ChildId, entry: RecordedObject, dependents: Dependents = NO_DEPENDENTS) -> Effects:
+    """Return the effects of the change in `entry`."""
+    if entry.is_deleted and (child[:2] in DATA or (child[:2] == ("", "Secret") and entry.after is None)):
+        return dict.fromkeys([*[Effect.STOP] * (child.kind == "Namespace"), Effect.DELETE_DATA], "")
+    if not runs_pods(child) or not _changes_spec(entry):
+        return {}
+    if child.group == "batch":
+        return dict.fromkeys(_of_job(child.kind, entry), "")
+    if entry.before is None:
+        return _of_creation(child, entry.after.get("spec", {}), dependents.pods) if entry.after else {}
+    if entry.is_deleted:
+        return _of_deletion(child, entry, dependents)
+    return _of_update(child, entry.before, (entry.after or {})["spec"], dependents.pods)
 
 
 def replacement_of(entry: RecordedObject) -> Replacement:
@@ -74,16 +88,177 @@ def replacement_of(entry: RecordedObject) -> Replacement:
     return rules_for(*ChildId.of(stored)[:2]).replacement(stored, entry.after or {})
 
 
-def _rolls(old: Json, new: Json) -> bool:
-    """Whether the controller of a workload replaces running pods for the new spec."""
+def _changes_spec(entry: RecordedObject) -> bool:
+    return entry.is_new or (entry.before or {}).get("spec") != (entry.after or {}).get("spec")
 
-    def is_held(spec: Json) -> bool:
-        return bool(spec.get("paused")) or spec.get("updateStrategy", {}).get("type") == "OnDelete"
 
-    has_pods = old.get("replicas") != 0 and new.get("replicas") != 0
-    return has_pods and old["template"] != new["template"] and not is_held(new)
+def _of_job(kind: str, entry: RecordedObject) -> Iterator[Effect]:
+    """Yield the effects for a Job or a CronJob."""
+    active = (entry.before or {}).get("status", {}).get("active")
+    new = (entry.after or {}).get("spec", {})
+    if active and entry.is_deleted:
+        if entry.propagation != "Orphan":
+            yield Effect.STOP
+    elif active and kind == "Job":
+        has_new_deadline = new.get("activeDeadlineSeconds") != (entry.before or {})["spec"].get("activeDeadlineSeconds")
+        if new.get("suspend") or new.get("parallelism", 1) < active or has_new_deadline:
+            yield Effect.STOP
+    if kind == "Job" and entry.is_new and entry.after is not None:
+        yield Effect.RUN if entry.before is None else Effect.RUN_AGAIN
+
+
+def _of_creation(child: ChildId, new: Json, pods: Sequence[Object]) -> Effects:
+    """A new workload adopts what a deletion with ``--cascade=orphan``, or a restore, has left without a controller."""
+    if child[:2] == STATEFUL_SET:
+        running = set(_by_ordinal(child, [pod for pod in pods if pod.controller is None]))
+        restart = {Effect.RESTART: _ADOPTED} if any(_is_released(new, each) for each in running) else {}
+        return restart | _of_scaling(child, new, running)
+    if child.kind == "Deployment":  # it adopts ReplicaSets, which are named after their Deployment
+        adopted = [pod for pod in pods if pod.controller and pod.controller.name.rpartition("-")[0] == child.key.name]
+    else:
+        adopted = [pod for pod in pods if pod.controller is None]
+    return {Effect.RESTART: _ADOPTED} if adopted else {}
+
+
+def _of_deletion(child: ChildId, entry: RecordedObject, dependents: Dependents) -> Effects:
+    """Return the effects of deleting a workload, and of creating its replacement if there is one."""
+    before, new = entry.before or {}, (entry.after or {}).get("spec")
+    old, is_orphaning = before["spec"], entry.propagation == "Orphan"
+    result: Effects = {}
+    if is_orphaning and new is None:
+        result = {Effect.KEEP: ""}
+    elif is_orphaning and new and (child[:2] != STATEFUL_SET or replacement_of(entry).outcome == "pods adopted"):
+        result = _of_update(child, before, new, dependents.pods) or {Effect.KEEP: ""}
+    elif old.get("replicas") != 0 or before.get("status", {}).get("replicas"):
+        result = {Effect.RESTART if new and new.get("replicas") != 0 else Effect.STOP: ""}
+        if new and child[:2] == STATEFUL_SET:
+            result |= _of_scaling(child, new, {*_ordinals(old), *_by_ordinal(child, dependents.pods)})
+    if not is_orphaning and _deletes_claims(old, "whenDeleted"):
+        result[Effect.DELETE_DATA] = "its retention policy has whenDeleted: Delete"
+    # After a switch to Retain, the controller updates only the claims that have a pod, and it may not have done so yet.
+    elif not is_orphaning and (owned := [each.name for each in dependents.claims if _is_owned(each, before)]):
+        result[Effect.DELETE_DATA] = f"the garbage collector deletes the claims that it still owns: {_some(owned)}"
+    elif old.get("volumeClaimTemplates") and Effect.DELETE_DATA not in result:
+        result[Effect.KEEP_CLAIMS] = ""
+    return result
+
+
+def _of_update(child: ChildId, before: Json, new: Json, pods: Sequence[Object]) -> Effects:
+    old = before["spec"]
+    if child[:2] == STATEFUL_SET:
+        return _of_stateful_set(child, before, new, _by_ordinal(child, pods))
+    if child.kind == "Pod":
+        return {Effect.RESTART: ""} if _images(old) != _images(new) else {}
+    result = _of_rollout(before, new) if child[:2] in _ROLLING else {}
+    if new.get("replicas", 0) < old.get("replicas", 0):
+        result[Effect.STOP] = ""
+    elif child.kind == "DaemonSet" and _placement(old) != _placement(new):  # even with the strategy OnDelete
+        result[Effect.STOP] = "it deletes its pods from the nodes on which they may no longer run"
+    elif new.get("paused") and old.get("strategy") != new.get("strategy") and _has_surge(before):
+        result[Effect.STOP] = "even while it is paused, it removes the pods that exceed maxSurge"
+    return result
+
+
+# Deployments and DaemonSets
+
+
+def _of_rollout(before: Json, new: Json) -> Effects:
+    old, status = before["spec"], before.get("status", {})
+    if _is_held(new) or new.get("replicas") == 0 or (old.get("replicas") == 0 and not status.get("replicas")):
+        return {}
+    if old["template"] != new["template"]:
+        return {Effect.RESTART: ""}
+    if _is_observed(before):
+        updated = status.get("updatedReplicas", 0) + status.get("updatedNumberScheduled", 0)
+        is_pending = updated < status.get("replicas", 0) + status.get("currentNumberScheduled", 0)
+    else:
+        is_pending = _is_held(old)
+    return {Effect.RESTART: _RELEASED.format("all pods")} if is_pending else {}
+
+
+def _is_held(spec: Json) -> bool:
+    return bool(spec.get("paused")) or spec.get("updateStrategy", {}).get("type") == "OnDelete"
+
+
+def _has_surge(workload: Json) -> bool:
+    return bool(workload.get("status", {}).get("replicas", 0) > workload["spec"].get("replicas", 0))
+
+
+def _placement(spec: Json) -> list[object]:
+    return [spec["template"].get("spec", {}).get(name) for name in _PLACEMENT]
+
+
+def _images(pod_spec: Json) -> list[str]:
+    return [each["image"] for each in (*pod_spec.get("initContainers", ()), *pod_spec["containers"])]
+
+
+def _is_observed(workload: Json) -> bool:
+    """Whether the status describes the stored spec."""
+    observed = workload.get("status", {}).get("observedGeneration")
+    return observed is not None and observed == workload["metadata"]["generation"]
+
+
+# StatefulSets
+
+
+def _of_stateful_set(child: ChildId, before: Json, new: Json, pods: dict[int, Object]) -> Effects:
+    old, status = before["spec"], before.get("status", {})
+    current_revision, update_revision = (str(status.get(name, "")) for name in ("currentRevision", "updateRevision"))
+
+    def is_outdated(ordinal: int) -> bool:
+        if not _is_observed(before):  # if the pod was not held back, any restart is due to an earlier change
+            return not _is_released(old, ordinal)
+        if (pod := pods.get(ordinal)) is not None and pod.deletion_timestamp is None:
+            return bool(pod.labels.get("controller-revision-hash") != update_revision)
+        # The pod is about to be created. Below the partition, it gets the old revision.
+        return not _is_released(old, ordinal) and current_revision != update_revision
+
+    running = {*_ordinals(old), *pods}
+    released = [ordinal for ordinal in sorted(running) if _is_released(new, ordinal)]
+    result: Effects = {}
+    if released and old["template"] != new["template"]:
+        result[Effect.RESTART] = ""
+    elif outdated := [f"{child.key.name}-{ordinal}" for ordinal in released if is_outdated(ordinal)]:
+        result[Effect.RESTART] = _RELEASED.format(_some(outdated))
+    return result | _of_scaling(child, new, running)
+
+
+def _of_scaling(child: ChildId, new: Json, running: set[int]) -> Effects:
+    """Return what happens to the pods outside the new range of ordinals, and to their claims.
+
+    The controller deletes a claim by making its pod the owner. So it keeps the claims of replicas that are already
+    gone, even if the policy becomes Delete. A pod that is still terminating does lose its claims.
+    """
+    removed = [f"{child.key.name}-{ordinal}" for ordinal in sorted(running) if ordinal not in _ordinals(new)]
+    if removed and _deletes_claims(new, "whenScaled"):
+        return {Effect.STOP: "", Effect.DELETE_DATA: f"whenScaled: Delete deletes the claims of {_some(removed)}"}
+    return {Effect.STOP: ""} if removed else {}
+
+
+def _is_released(spec: Json, ordinal: int) -> bool:
+    """Whether the controller updates this pod. The partition counts from the first ordinal, and not from 0."""
+    partition = spec.get("updateStrategy", {}).get("rollingUpdate", {}).get("partition", 0)
+    return not _is_held(spec) and ordinal in _ordinals(spec)[partition:]
+
+
+def _ordinals(spec: Json) -> range:
+    start = spec.get("ordinals", {}).get("start", 0)
+    return range(start, start + spec.get("replicas", 1))
+
+
+def _by_ordinal(child: ChildId, pods: Iterable[Object]) -> dict[int, Object]:
+    names = ((*pod.name.rpartition("-"), pod) for pod in pods)
+    return {int(ordinal): pod for name, _, ordinal, pod in names if name == child.key.name and ordinal.isdecimal()}
 
 
 def _deletes_claims(spec: Json, when: str) -> bool:
     policy = spec.get("persistentVolumeClaimRetentionPolicy", {})
     return bool(spec.get("volumeClaimTemplates")) and policy.get(when) == "Delete"
+
+
+def _is_owned(claim: Object, owner: Json) -> bool:
+    return any(reference.uid == owner["metadata"]["uid"] for reference in claim.owner_references)
+
+
+def _some(names: Sequence[str]) -> str:
+    return ", ".join(names[:_NAMED]) + (f" and {len(names) - _NAMED} more" if len(names) > _NAMED else "")

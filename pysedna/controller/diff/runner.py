@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, NoReturn
 
-from informers import ApiError, Object, ResourceInfo
+from informers import ApiError, InformersError, Object, ResourceInfo
 from informers.support import describe_exception
 from pysedna.controller.children import marks
 from pysedna.controller.children.child_set import ChildSet
@@ -19,7 +19,9 @@ from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.result import first_unready
 from pysedna.controller.diff.changes import Change, Redact, change_of, refusal_of
+from pysedna.controller.diff.dependents import read_dependents
 from pysedna.controller.diff.dry_run import DryRun
+from pysedna.controller.diff.effects import NO_DEPENDENTS
 from pysedna.controller.diff.guard import WITHOUT_FLAG
 from pysedna.controller.diff.recording import NEW_VERSION, RecordedObject, Recording
 from pysedna.controller.diff.report import Preview
@@ -92,7 +94,7 @@ class Runner:
     def start(self, source: str) -> Preview:
         """Return what the import of `source`, its setup and its lifespans would do. Call it before `preview`."""
         recording = self._dry_run.recording
-        return _with_recording(Preview("Module", "", source), recording, recording.secrets.redactor())
+        return self._with_recording(Preview("Module", "", source), recording, recording.secrets.redactor())
 
     def preview(self, target: Target) -> Preview:
         """Reconcile one object. What its functions raise becomes the error of the result.
@@ -118,7 +120,7 @@ class Runner:
                 result = replace(result, error=_describe(error))
         # The name of a child is no secret, even if a Secret has it as a host name.
         redact = recording.secrets.redactor(public={child.key.name for each in children for child in each.outcomes})
-        result = _with_recording(result, recording, redact)
+        result = self._with_recording(result, recording, redact)
         if result.changes and any(each.outcomes and not each.is_complete for each in children):
             result = replace(result, note="the function did not name all children, so more may change")
         unwritten = [change for each in children for change in _unwritten(each, recording, redact)]
@@ -141,6 +143,21 @@ class Runner:
                             names.get(uid, set()).add(child.labels[marks.CONTROLLER])
         return sorted({name for found in names.values() if found.isdisjoint(ours) for name in found})
 
+    def _with_recording(self, preview: Preview, recording: Recording, redact: Redact) -> Preview:
+        """Return `preview` with the changes and the refusals of `recording`."""
+        self._dry_run.recording = Recording()  # the effects depend on the pods as they are stored
+        changes, error = [], f"it tried to {recording.refusals[0]}" if recording.refusals else preview.error
+        for child, entry in [*recording.entries.items()]:
+            if not _is_shown(child, entry):
+                continue
+            try:
+                dependents = read_dependents(self._manager.client, child, entry)
+            except (InformersError, ValueError) as failure:  # the selector of a new child may not have been validated
+                dependents, error = NO_DEPENDENTS, error or f"cannot read the pods or claims of {child}: {failure}"
+            if change := change_of(child, entry, redact, dependents):
+                changes.append(change)
+        return replace(preview, changes=tuple(changes), error=redact(error))
+
     def _attempt(self, controller: Controller) -> Attempt:
         attempt = Attempt(
             self._manager.client,
@@ -153,14 +170,6 @@ class Runner:
         )
         attempt.seen_secrets = attempt.reader.seen_secrets = self._dry_run.recording.secrets
         return attempt
-
-
-def _with_recording(preview: Preview, recording: Recording, redact: Redact) -> Preview:
-    """Return `preview` with the changes and the refusals of `recording`."""
-    entries = [(child, entry) for child, entry in [*recording.entries.items()] if _is_shown(child, entry)]
-    changes = [change for child, entry in entries if (change := change_of(child, entry, redact))]
-    error = f"it tried to {recording.refusals[0]}" if recording.refusals else preview.error
-    return replace(preview, changes=tuple(changes), error=redact(error))
 
 
 def _is_shown(child: ChildId, entry: RecordedObject) -> bool:

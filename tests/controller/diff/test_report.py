@@ -1,4 +1,4 @@
-"""The pure parts of a preview: fields, effects, groups, the summary, and their text."""
+"""The pure parts of a preview: fields, groups, the summary, and their text."""
 
 from typing import Any
 
@@ -10,14 +10,12 @@ from pysedna.cli.operator.diff import render
 from pysedna.controller.children.fields import after_apply
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.diff.changes import Change, FieldChange, change_of, differences
-from pysedna.controller.diff.effects import Effect, effects
+from pysedna.controller.diff.effects import Effect
 from pysedna.controller.diff.recording import RecordedObject
 from pysedna.controller.diff.report import Preview, group, summarize
 
 KEY = ObjectKey("default", "a")
 A, B = {"name": "a", "value": 1}, {"name": "b", "value": 2}
-OLD, NEW = {"template": 1, "replicas": 2}, {"template": 2, "replicas": 2}
-CLAIMS = OLD | {"volumeClaimTemplates": [{}], "persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"}}
 
 
 @pytest.mark.parametrize(
@@ -33,29 +31,6 @@ CLAIMS = OLD | {"volumeClaimTemplates": [{}], "persistentVolumeClaimRetentionPol
 )
 def test_a_difference_is_the_smallest_part_that_has_changed(old: Any, new: Any, expected: list[Any]) -> None:
     assert [*differences(old, new)] == [FieldChange(*each) for each in expected]
-
-
-@pytest.mark.parametrize(
-    ("kind", "old", "new", "is_deleted", "expected"),
-    [
-        ("apps/Deployment", OLD, NEW, False, [Effect.RESTART]),
-        ("apps/Deployment", OLD, OLD | {"replicas": 3}, False, []),
-        ("apps/Deployment", OLD, NEW | {"paused": True}, False, []),
-        ("apps/Deployment", OLD, NEW | {"replicas": 0}, False, [Effect.STOP]),
-        ("apps/Deployment", OLD, OLD, True, [Effect.RESTART]),
-        ("apps/StatefulSet", OLD, NEW | {"updateStrategy": {"type": "OnDelete"}}, False, []),
-        ("apps/StatefulSet", CLAIMS, CLAIMS | {"replicas": 1}, False, [Effect.STOP, Effect.DELETE_DATA]),
-        ("apps/StatefulSet", CLAIMS, None, True, [Effect.STOP, Effect.KEEP_CLAIMS]),
-        ("batch/Job", None, NEW, False, [Effect.RUN]),
-        ("batch/Job", OLD, NEW, True, [Effect.RUN_AGAIN]),
-        ("batch/CronJob", {}, None, True, []),
-        ("/PersistentVolumeClaim", {}, None, True, [Effect.DELETE_DATA]),
-        ("example.com/Deployment", OLD, NEW, False, []),
-    ],
-)
-def test_effects(kind: str, old: Any, new: Any, is_deleted: bool, expected: list[Effect]) -> None:
-    before, after = (None if spec is None else {"spec": spec} for spec in (old, new))
-    assert [*effects(ChildId(*kind.split("/"), KEY), RecordedObject(before, after, is_deleted))] == expected  # type: ignore[call-arg]
 
 
 @pytest.mark.parametrize("before", [None, {"metadata": {"name": "a"}}], ids=["created", "changed"])

@@ -1,0 +1,26 @@
+"""Reads the pods and claims on which the effects of a change depend."""
+
+from __future__ import annotations
+
+from informers import Client, LabelSelector, Object
+from informers.kinds import POD
+from pysedna.controller.children.marks import ChildId
+from pysedna.controller.diff.effects import Dependents, depends_on_claims, depends_on_pods
+from pysedna.controller.diff.recording import RecordedObject
+
+_CLAIM = ("v1", "PersistentVolumeClaim")
+
+
+def read_dependents(client: Client, child: ChildId, entry: RecordedObject) -> Dependents:
+    """Return what `effects` needs for the change in `entry`. Most changes need no request. Raises InformersError."""
+
+    def read(kind: tuple[str, str], selector: LabelSelector | None = None) -> list[Object]:
+        resource = client.resource(kind)
+        return [*resource.iterate(namespace=child.key.namespace, label_selector=selector, metadata_only=True)]
+
+    pods: list[Object] = []
+    if depends_on_pods(child, entry):
+        pods = read(
+            POD, LabelSelector.from_dict((entry.before or entry.after or {}).get("spec", {}).get("selector") or {})
+        )
+    return Dependents(pods, read(_CLAIM) if depends_on_claims(child, entry) else ())
