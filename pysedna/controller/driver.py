@@ -18,12 +18,14 @@ import threading
 import uuid
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 from functools import partial
 
 from informers import Event, EventType, InformersError, ObjectKey, Reason
 from pysedna.controller.loop.controller import Controller
 from pysedna.controller.loop.request_pool import RunAll, one_by_one
 from pysedna.controller.loop.result import Result
+from pysedna.controller.loop.watches import event_handler
 from pysedna.controller.reconciler.reconciler import ObjectReconciler
 
 
@@ -44,6 +46,25 @@ class Driver:
             except InformersError:
                 if not cache.is_absent():
                     raise
+
+    def excluded_keys(self) -> set[ObjectKey]:
+        """Return the keys of the cached objects that the predicates keep from being reconciled.
+
+        A predicate filters events and not objects. So an object is excluded only if no watch queues it, neither for
+        the object itself nor for a child or another watched object. Besides the initial event, this tries an addition
+        and an update, because a predicate that drops only initial events merely delays the reconcile.
+        """
+        controller = self._controller
+        excluded = set() if controller.cache.is_absent() else set(controller.cache.informer.lister.keys())
+        for watch, informer in controller.sources:
+            handle = event_handler(replace(watch, observers=[]), lambda key, event, priority: excluded.discard(key))
+            for obj in informer.lister.list() if excluded and informer.has_synced() else ():
+                handle(Event(EventType.ADD, None, obj, Reason.INITIAL))
+                handle(Event(EventType.ADD, None, obj, Reason.WATCH))
+                handle(Event(EventType.UPDATE, obj, obj, Reason.WATCH))
+                if not excluded:
+                    break
+        return excluded
 
     def run_once(self, key: ObjectKey) -> Result | None:
         """Reconcile one key on this thread, as a new process would. Return or raise what the reconcile does."""

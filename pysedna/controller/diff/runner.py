@@ -84,7 +84,7 @@ class Runner:
             found: dict[str, Target] = {}
             for controller in self._controllers:
                 Driver(controller).wait_for_caches(_SYNC_SECONDS)
-                for obj in [] if controller.cache.is_absent() else controller.cache.informer.lister.list():
+                for obj in _reconciled_objects(controller):
                     info = self._manager.client.resource(controller.kind).info()
                     found.setdefault(obj.uid, Target(obj, info, [])).controllers.append(controller)
                 if unreadable := controller.cache.informer.status().unreadable:
@@ -170,6 +170,20 @@ class Runner:
         )
         attempt.seen_secrets = attempt.reader.seen_secrets = self._dry_run.recording.secrets
         return attempt
+
+
+def _reconciled_objects(controller: Controller) -> list[Object]:
+    """Return the objects of the controller's kind, except for those that its predicates or `manages` exclude."""
+
+    def is_managed(obj: Object) -> bool:
+        if isinstance(handler := controller.reconciler, ObjectReconciler):
+            with suppress(Exception):  # the preview of the object will show this error
+                return handler.spec.is_finalizing(obj) or handler.spec.is_managed(obj)
+        return True
+
+    objects = [] if controller.cache.is_absent() else controller.cache.informer.lister.list()
+    excluded = Driver(controller).excluded_keys()
+    return [obj for obj in objects if obj.key not in excluded and is_managed(obj)]
 
 
 def _is_shown(child: ChildId, entry: RecordedObject) -> bool:

@@ -25,11 +25,17 @@ def workload(tier: str, image: str, annotations: Json | None = None, **container
     return {"selector": {"matchLabels": {"tier": tier}}, "template": template}
 
 
-def preview(setup: Callable[[Manager], object], client: Client) -> Preview:
-    """Return the preview of the only object. The manager has the name that `reconcile_once` gives it."""
+def previews(setup: Callable[[Manager], object], client: Client) -> list[Preview]:
+    """Return the previews of all objects. The manager has the name that `reconcile_once` gives it."""
     dry_run = DryRun()
     manager = Manager(client.wrap(dry_run.wrap), name="test", http=None)
     setup(manager)
     runner = Runner(manager, dry_run, lifespans=False)
-    with runner.targets() as (target,):
-        return runner.preview(target)
+    with runner.targets() as targets:
+        return [*map(runner.preview, targets)]
+
+
+def preview(setup: Callable[[Manager], object], client: Client) -> Preview:
+    """Return the preview of the only object."""
+    (result,) = previews(setup, client)
+    return result

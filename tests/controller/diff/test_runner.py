@@ -7,14 +7,15 @@ from typing import Any
 
 import pytest
 
-from informers import AlreadyExistsError, Client
-from pysedna import Context, Manager, Owns
+from informers import AlreadyExistsError, Client, Reason
+from pysedna import Context, Manager, Owns, generation_changed
 from pysedna.controller import CacheOptions
 from pysedna.controller.diff.changes import FieldChange
 from pysedna.controller.diff.dry_run import DryRun
 from pysedna.controller.diff.report import Preview
 from pysedna.controller.diff.runner import Runner
 from pysedna.controller.helpers.ownership import owner_reference
+from pysedna.controller.loop.predicates import label_selector
 from pysedna.testing import reconcile_once
 from tests.controller.diff.previewing import (
     CONFIG_MAP,
@@ -26,6 +27,7 @@ from tests.controller.diff.previewing import (
     Json,
     child,
     preview,
+    previews,
     workload,
 )
 from tests.support.cluster import Cluster
@@ -43,6 +45,7 @@ class Site:
     def __init__(self, client: Client, namespace: str) -> None:
         self.client, self.namespace = client, namespace
         self.owns: list[Any] = [CONFIG_MAP, SECRET, DEPLOYMENT, Owns(STATEFUL_SET, replace=True)]
+        self.options: Json = {}
         client.resource(OWNER).create(child(OWNER, "site", namespace))
 
     def setup(self, function: Function) -> Callable[[Manager], object]:
@@ -50,7 +53,7 @@ class Site:
             function(context)
 
         only_ours = CacheOptions(namespaces=[self.namespace], fields="metadata.name=site")
-        return lambda manager: manager.reconciler(OWNER, reconcile, owns=self.owns, cache=only_ours)
+        return lambda manager: manager.reconciler(OWNER, reconcile, owns=self.owns, cache=only_ours, **self.options)
 
     def run(self, function: Function) -> None:
         reconcile_once(self.setup(function), self.client, f"{self.namespace}/site", rbac=False)
@@ -231,6 +234,27 @@ def test_subresources_and_generated_names_are_dry_runs_too(site: Site) -> None:
     expected = ["delete Pod one, pods stop", "change Deployment web, pods stop", "create ConfigMap a-*"]
     assert outline(site.preview(function)) == expected
     assert (pods.get(pod.key).deletion_timestamp, deployments.get(web.key).generation) == (None, 1)
+
+
+@pytest.mark.parametrize(
+    ("options", "count"),
+    [
+        ({"predicates": [label_selector("tier=gold")]}, 0),
+        ({"manages": lambda obj: False}, 0),
+        ({"predicates": [generation_changed]}, 1),
+        ({"predicates": [lambda event: event.reason is not Reason.INITIAL]}, 1),
+    ],
+    ids=["selector", "manages", "only changes", "no initial events"],
+)
+def test_only_objects_that_would_be_reconciled_are_previewed(site: Site, options: Json, count: int) -> None:
+    site.options = options
+    assert len(previews(site.setup(children([])), site.client)) == count
+
+
+def test_an_object_that_predicates_exclude_is_previewed_if_the_events_of_its_children_queue_it(site: Site) -> None:
+    site.run(children([child(CONFIG_MAP, "old")]))
+    site.options = {"predicates": [label_selector("tier=gold")]}
+    assert outline(site.preview(children([]))) == ["delete ConfigMap old"]
 
 
 def test_an_object_that_waits_for_our_finalizer_is_not_previewed(site: Site) -> None:
