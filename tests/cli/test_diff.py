@@ -60,6 +60,7 @@ async def wait(coroutine):
     await coroutine
 
 def reconcile(obj, context):
+    context.apply_children([])
     result = ACTIONS[obj["metadata"]["name"]](context)
     return wait(result) if asyncio.iscoroutine(result) else None
 """
@@ -250,6 +251,20 @@ def test_only_a_complete_preview_without_changes_exits_with_0(
     result = operator.diff({name: "None"}, tail=tail)
     assert result.returncode == code
     assert text in result.stdout + result.stderr
+
+
+@pytest.mark.parametrize(
+    ("arguments", "text"),
+    [
+        (["--namespace=kube-node-lease"], "Namespace kube-node-lease\n  not previewed: it has no object"),
+        ([], "not previewed: the cluster has no object"),
+    ],
+    ids=["namespace", "cluster"],
+)
+def test_a_place_without_objects_is_not_previewed(operator: Operator, arguments: list[str], text: str) -> None:
+    result = operator.diff({}, *arguments, tail="setup = lambda manager: manager.reconciler(('v1', 'Pod'), reconcile)")
+    assert result.returncode == 2
+    assert text in result.stdout
 
 
 def test_a_namespace_that_does_not_exist_is_an_error(operator: Operator) -> None:

@@ -73,7 +73,7 @@ class DiffOptions:
 @click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text", help="Output format.")
 @connection_options
 def command(**values: Any) -> None:
-    """Reconcile each object once with the code in CONTROLLER, and show what would change. Nothing is stored.
+    """Reconcile each object with the code in CONTROLLER, and show what would change. Nothing is stored.
 
     CONTROLLER is a file or a module, as for `pysedna run`. The running operator can stay on. You need its permissions,
     because the API server checks each write as a dry run.
@@ -87,6 +87,8 @@ def command(**values: Any) -> None:
     is true.
 
     The exit code is 0 without changes, 1 with changes, and 2 if a write is refused or an object was not previewed.
+    An object is also not previewed if the result may be incomplete, for example because its function returns before
+    apply_children or changes a custom object.
     """
     import msgspec
 
@@ -143,7 +145,7 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
     with connect(options.kubeconfig, options.context) as client:
         client.raw("GET", "/version")  # shows the guard the route to the cluster, before the operator's code runs
         module, name = ControllerModule(options.controller), options.name or options.controller.default_name
-        # A misspelled namespace lists no objects, which would look like "no changes". So let NotFoundError through.
+        # A misspelled namespace would only be reported as empty. NotFoundError says more, so let it through.
         for namespace in options.namespaces:
             with contextlib.suppress(ForbiddenError):  # an operator rarely has the permission to read namespaces
                 client.resource("v1", "Namespace").get(namespace)
@@ -152,6 +154,7 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
         runner = Runner(manager, dry_run, lifespans=options.allow_side_effects)
         with runner.targets() as targets:
             start = runner.start(str(options.controller))
+            empty = [] if options.objects else _without_objects(targets, options)
             targets = _select(targets, options.objects)
             try:
                 previews = [runner.preview(target) for target in _with_progress(targets, terminal)]
@@ -164,7 +167,19 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
         "Pass the --name of the running operator"
         for other in others
     ]
-    return ([start] if start.changes or start.error else []) + previews, warnings
+    return ([start] if start.changes or start.error else []) + empty + previews, warnings
+
+
+def _without_objects(targets: Sequence["Target"], options: DiffOptions) -> list["Preview"]:
+    """Return an error for each place without objects. A wrong context or namespace must not look like "no changes"."""
+    from pysedna.controller.diff.report import Preview
+
+    if not targets and not options.namespaces:
+        error = "the cluster has no object that the operator reconciles. Check --kubeconfig and --context"
+        return [Preview("Module", "", str(options.controller), error=error)]
+    found = {target.obj.namespace for target in targets}
+    empty = [] if found == {""} else [name for name in options.namespaces if name not in found]  # "" is cluster scope
+    return [Preview("Namespace", "", name, error="it has no object that the operator reconciles") for name in empty]
 
 
 def _select(targets: list["Target"], arguments: Sequence[str]) -> list["Target"]:
@@ -200,7 +215,7 @@ def render(previews: Sequence["Preview"], warnings: Sequence[str], summary: "Sum
             yield f"  {click.style('not previewed:', fg='red', bold=True)} {first.error}"
         for change in first.changes:
             yield from _change_lines(change)
-        yield f"  note: {first.note}\n" if first.note else ""
+        yield ""
     counts = asdict(summary)
     parts = [f"{counts[name]} {words[counts[name] != 1]}" for name, words in _COUNTS.items() if counts[name]]
     parts = ["no changes", *parts] if summary.exit_code == 0 else parts

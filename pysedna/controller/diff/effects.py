@@ -12,14 +12,17 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from informers import Json, Object
+from informers.objects import TRAITS
 from pysedna.controller.children.kinds import rules_for
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.replacement import Replacement
 from pysedna.controller.children.retention import DATA, runs_pods
-from pysedna.controller.diff.recording import RecordedObject
+from pysedna.controller.diff.recording import RecordedObject, Recording
 
 JOB, STATEFUL_SET = ("batch", "Job"), ("apps", "StatefulSet")
 _ROLLING = (("apps", "DaemonSet"), ("apps", "Deployment"), STATEFUL_SET)
+_AUTOSCALER = ("autoscaling", "HorizontalPodAutoscaler")
+_BUILT_IN_GROUPS = frozenset(api_version.rpartition("/")[0] for api_version, _ in TRAITS)
 _PLACEMENT = ("nodeName", "nodeSelector", "affinity", "tolerations")
 _NAMED = 5  # pods or claims in a reason
 _RELEASED = "an earlier change of the template has not reached {} yet, and nothing would hold it back"
@@ -80,6 +83,21 @@ def effects(child: ChildId, entry: RecordedObject, dependents: Dependents = NO_D
     if entry.is_deleted:
         return _of_deletion(child, entry, dependents)
     return _of_update(child, entry.before, (entry.after or {})["spec"], dependents.pods)
+
+
+def unknown_consequences(child: ChildId, entry: RecordedObject, recording: Recording, *, is_owner: bool) -> str:
+    """Return why a change may have effects that `effects` cannot tell, or "".
+
+    :param is_owner: whether `child` is the reconciled object itself
+    """
+    if is_owner:
+        return "the function changes the object itself, and may do more in its next reconcile"
+    if child[:2] == _AUTOSCALER and entry.after is not None and _changes_spec(entry):
+        return f"{child} may scale its workload down"
+    # If its CRD is only now being created, no controller has pods or data for a custom object yet.
+    if child.group not in _BUILT_IN_GROUPS and not recording.creates_definition(child):
+        return f"{child} is a custom object, so only its own controller knows what happens to pods and data"
+    return ""
 
 
 def replacement_of(entry: RecordedObject) -> Replacement:

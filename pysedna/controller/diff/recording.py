@@ -85,6 +85,11 @@ class Recording:
                     return ResourceInfo(api_version, defined[1], spec["names"]["plural"], spec["scope"] == "Namespaced")
         return None
 
+    def creates_definition(self, child: ChildId) -> bool:
+        """Whether the CRD of the kind of `child` does not exist yet, and would be created."""
+        created = [entry.after for each, entry in [*self.entries.items()] if each[:2] == CRD and entry.before is None]
+        return child[:2] in map(defined_kind, filter(None, created))
+
     def would_resolve(self, message: str) -> bool:
         """Whether an error is about a missing object that would exist by now, such as a Namespace or a Role."""
         created = [child for child, entry in [*self.entries.items()] if entry.before is None]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import msgspec
 
@@ -17,7 +17,6 @@ class Preview:
     """What the reconciles of an object would do.
 
     :param error: why it was not previewed. `changes` then has those that were found until then
-    :param note: why further changes may follow
     """
 
     kind: str
@@ -26,7 +25,6 @@ class Preview:
     paused: bool = False
     changes: tuple[Change, ...] = ()
     error: str = ""
-    note: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,6 +44,23 @@ class Summary:
     def exit_code(self) -> int:
         """That of ``kubectl diff``: 0 without changes, 1 with changes, 2 after an error."""
         return 2 if self.refused or self.not_previewed else int(self.change > 0)
+
+
+def with_later_reconcile(first: Preview, later: Preview) -> Preview:
+    """Return `first` with what only a later reconcile would do, which sees the status that `first` has left.
+
+    Nothing has been stored, so the later reconcile repeats the changes of the first. It may generate other values.
+    """
+
+    def outline(change: Change) -> Change:
+        return replace(change, fields=tuple(replace(each, old=None, new=None) for each in change.fields), reason="")
+
+    known = [*map(outline, first.changes)]
+    further = [change for change in later.changes if outline(change) not in known]
+    if not further and not later.error:
+        return first
+    error = f"the function changes the status, and its next reconcile differs: {later.error or 'it changes more'}"
+    return replace(first, changes=(*first.changes, *further), error=error)
 
 
 def summarize(previews: Sequence[Preview]) -> Summary:
@@ -71,7 +86,7 @@ def group(previews: Sequence[Preview]) -> list[list[Preview]]:
     groups: dict[tuple[str, str], list[Preview]] = {}
     for each in previews:
         if each.changes or each.error:
-            text = msgspec.json.encode([each.changes, each.error, each.note]).decode()
+            text = msgspec.json.encode([each.changes, each.error]).decode()
             for placeholder, name in (("\0name", each.name), ("\0namespace", each.namespace)):
                 text = re.sub(rf"(?<![a-z0-9]){re.escape(name)}(?![a-z0-9])", placeholder, text) if name else text
             groups.setdefault((each.kind, text), []).append(each)

@@ -1,8 +1,7 @@
-"""Reconciles each object of a manager once, as a dry run. The manager itself is not run, only its caches."""
+"""Reconciles each object of a manager as a dry run. The manager itself is not run, only its caches."""
 
 from __future__ import annotations
 
-import inspect
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future
@@ -11,20 +10,20 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, NoReturn
 
-from informers import ApiError, InformersError, Object, ResourceInfo
+from informers import ApiError, InformersError, Json, Object, ResourceInfo
 from informers.support import describe_exception
 from pysedna.controller.children import marks
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.pause import is_paused
-from pysedna.controller.children.result import first_unready
 from pysedna.controller.diff.changes import Change, Redact, change_of, refusal_of
 from pysedna.controller.diff.dependents import read_dependents
 from pysedna.controller.diff.dry_run import DryRun
-from pysedna.controller.diff.effects import NO_DEPENDENTS
+from pysedna.controller.diff.effects import NO_DEPENDENTS, unknown_consequences
 from pysedna.controller.diff.guard import WITHOUT_FLAG
-from pysedna.controller.diff.recording import NEW_VERSION, RecordedObject, Recording
-from pysedna.controller.diff.report import Preview
+from pysedna.controller.diff.recording import RecordedObject, Recording
+from pysedna.controller.diff.report import Preview, with_later_reconcile
+from pysedna.controller.diff.trial import Trial
 from pysedna.controller.driver import Driver
 from pysedna.controller.errors import ControllerError
 from pysedna.controller.loop.attempt import Attempt
@@ -37,6 +36,8 @@ from pysedna.controller.tasks import ObjectTasks
 _SYNC_SECONDS = 120.0
 _RECONCILE_SECONDS = 60.0  # a function that waits for one of its writes to take effect would never return
 _HANG_SECONDS = _RECONCILE_SECONDS + 5  # for a function that sends no request, and so does not notice its deadline
+_FURTHER_RECONCILES = 3  # a status with a timestamp never stops changing
+_OPTED_OUT = "manages rejects it, so it is finalized and its children are pruned"
 _EVENTS = (("", "Event"), ("events.k8s.io", "Event"))
 
 
@@ -99,32 +100,18 @@ class Runner:
     def preview(self, target: Target) -> Preview:
         """Reconcile one object. What its functions raise becomes the error of the result.
 
+        A function may note a step in the status, and act on it in its next reconcile. So if the status changes, the
+        object is reconciled again with the new status, to see whether that leads to other changes.
+
         :raises ControllerError: a function hangs. Do not go on, or its later writes would be shown for other objects
         """
-        recording = self._dry_run.recording = Recording()
-        recording.secrets.add(SECRET, self._known_secrets)
-        result = Preview(target.info.kind, *target.obj.key, is_paused(target.obj))
-        children: list[ChildSet] = []
-        for controller in target.controllers:
-            attempt = self._attempt(controller)
-            try:
-                error = _start(partial(_reconcile, controller, target.obj, attempt, children)).exception(_HANG_SECONDS)
-            except TimeoutError:
-                name = f"{target.info.kind} {target.obj.key}"
-                raise ControllerError(f"the reconcile of {name} has not returned after {_HANG_SECONDS:g} s") from None
-            finally:
-                attempt.close()
-            if error is not None and not any(
-                each.has_failed_with(error) for each in children
-            ):  # that is shown with its child
-                result = replace(result, error=_describe(error))
-        # The name of a child is no secret, even if a Secret has it as a host name.
-        redact = recording.secrets.redactor(public={child.key.name for each in children for child in each.outcomes})
-        result = self._with_recording(result, recording, redact)
-        if result.changes and any(each.outcomes and not each.is_complete for each in children):
-            result = replace(result, note="the function did not name all children, so more may change")
-        unwritten = [change for each in children for change in _unwritten(each, recording, redact)]
-        return replace(result, changes=(*result.changes, *unwritten))
+        result, status = self._try(target, None)
+        for _ in range(_FURTHER_RECONCILES):
+            if status is None or result.error:
+                break
+            later, status = self._try(target, status)
+            result = with_later_reconcile(result, later)
+        return result
 
     def other_names(self, targets: Sequence[Target]) -> list[str]:
         """Return the reconcilers whose names are on the children of objects that have no child with one of ours."""
@@ -143,9 +130,43 @@ class Runner:
                             names.get(uid, set()).add(child.labels[marks.CONTROLLER])
         return sorted({name for found in names.values() if found.isdisjoint(ours) for name in found})
 
-    def _with_recording(self, preview: Preview, recording: Recording, redact: Redact) -> Preview:
-        """Return `preview` with the changes and the refusals of `recording`."""
-        self._dry_run.recording = Recording()  # the effects depend on the pods as they are stored
+    def _try(self, target: Target, status: Json | None) -> tuple[Preview, Json | None]:
+        """Reconcile an object once, with `status` if it is given. Return the preview, and `Trial.next_status`."""
+        recording = self._dry_run.recording = Recording()
+        recording.secrets.add(SECRET, self._known_secrets)
+        trial = Trial(target.obj, recording, status)
+        errors = [self._run(trial, controller) for controller in target.controllers]
+        result = Preview(target.info.kind, *target.obj.key, is_paused(target.obj), error=next(filter(None, errors), ""))
+        # The name of a child is no secret, even if a Secret has it as a host name.
+        public = {child.key.name for each in trial.children for child in each.outcomes}
+        redact = recording.secrets.redactor(public=public)
+        result = self._with_recording(result, recording, redact, ChildId.of(target.obj))
+        opt_out = [Change("change", result.kind, *target.obj.key, reason=_OPTED_OUT)] if trial.has_opted_out else []
+        unwritten = [change for each in trial.children for change in _unwritten(each, recording, redact)]
+        return replace(result, changes=(*opt_out, *result.changes, *unwritten)), trial.next_status
+
+    def _run(self, trial: Trial, controller: Controller) -> str:
+        """Call the function of one controller. Return why the object is not previewed, or ""."""
+        attempt = self._attempt(controller)
+        try:
+            error = _start(partial(trial.reconcile, controller, attempt)).exception(_HANG_SECONDS)
+        except TimeoutError:
+            name = f"{controller.kind[1]} {trial.obj.key}"
+            raise ControllerError(f"the reconcile of {name} has not returned after {_HANG_SECONDS:g} s") from None
+        finally:
+            attempt.close()
+        if error is None:
+            return ""
+        for children in trial.children:
+            if children.has_failed_with(error):  # the error is shown with its child
+                return "" if children.is_complete else "the function stopped at a refused child, before it named all"
+        return _describe(error)
+
+    def _with_recording(
+        self, preview: Preview, recording: Recording, redact: Redact, owner: ChildId | None = None
+    ) -> Preview:
+        """Return `preview` with the changes and the refusals of `recording`. `owner` is the reconciled object."""
+        self._dry_run.recording = Recording(secrets=recording.secrets)  # read the pods as they are stored
         changes, error = [], f"it tried to {recording.refusals[0]}" if recording.refusals else preview.error
         for child, entry in [*recording.entries.items()]:
             if not _is_shown(child, entry):
@@ -156,6 +177,7 @@ class Runner:
                 dependents, error = NO_DEPENDENTS, error or f"cannot read the pods or claims of {child}: {failure}"
             if change := change_of(child, entry, redact, dependents):
                 changes.append(change)
+                error = error or unknown_consequences(child, entry, recording, is_owner=child == owner)
         return replace(preview, changes=tuple(changes), error=redact(error))
 
     def _attempt(self, controller: Controller) -> Attempt:
@@ -204,36 +226,6 @@ def _start(function: Callable[[], object]) -> Future[object]:
 
     threading.Thread(target=run, name="preview", daemon=True).start()
     return future
-
-
-def _reconcile(controller: Controller, obj: Object, attempt: Attempt, children: list[ChildSet]) -> None:
-    handler = controller.reconciler
-    attempt.seen_secrets.add(controller.kind, obj)
-    if obj.deletion_timestamp is not None:
-        if not isinstance(handler, ObjectReconciler) or handler.spec.is_finalizing(obj):
-            raise ControllerError("it is being deleted, and a dry run does not finalize")
-    elif isinstance(handler, ObjectReconciler):
-        if (prepared := handler.prepare_preview(obj.key, attempt)) is not None:
-            reconciliation, child_set = prepared
-            children.append(child_set)
-            reconciliation.preview()
-            _check_finished(child_set)
-    elif is_paused(obj):  # such a function checks the annotation itself, and would do nothing
-        raise ControllerError(f"it is paused, and {controller.name} was not added with manager.reconciler")
-    elif inspect.isawaitable(result := handler(obj.key, attempt)):
-        attempt.run_coroutine(result, attempt)
-
-
-def _check_finished(children: ChildSet) -> None:
-    """Raise if a function that has returned may have more to do than we have seen."""
-    outcomes = children.outcomes.values()
-    # With check=False, a failed deletion has not raised, and has no outcome.
-    if errors := [error for error in children.failures.errors if not children.has_failed_with(error)]:
-        raise errors[0]
-    # `Children.ready` is true in a dry run, but the function may have looked at the status of a child instead.
-    unchanged = [each for each in outcomes if each.stored is not None and each.stored.resource_version != NEW_VERSION]
-    if not children.is_complete and (unready := first_unready(unchanged)):
-        raise ControllerError(f"the function did not name all children, and may be waiting for {unready[0]}")
 
 
 def _unwritten(children: ChildSet, recording: Recording, redact: Redact) -> Iterator[Change]:

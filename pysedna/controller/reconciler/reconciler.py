@@ -13,7 +13,7 @@ from dataclasses import replace
 
 from cachetools import TTLCache
 
-from informers import FieldSelector, InvalidNameError, Object, ObjectKey, ScopeError
+from informers import FieldSelector, InvalidNameError, Json, Object, ObjectKey, ScopeError
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.engine import Engine
 from pysedna.controller.children.owned import OwnedKinds
@@ -141,10 +141,17 @@ class ObjectReconciler:
                 with self._lock:
                     self._awaiting[obj.key] = obj
 
-    def prepare_preview(self, key: ObjectKey, attempt: Attempt) -> tuple[Reconciliation, ChildSet] | None:
-        """Return a reconciliation that knows nothing of earlier ones, and its children; None if the object is gone."""
+    def prepare_preview(
+        self, key: ObjectKey, attempt: Attempt, *, with_status: Json | None = None
+    ) -> tuple[Reconciliation, ChildSet] | None:
+        """Return a reconciliation that knows nothing of earlier ones, and its children; None if the object is gone.
+
+        :param with_status: takes the place of the stored status
+        """
         if (obj := self._read(key, attempt)) is None:
             return None
+        if with_status is not None:
+            obj = Object.from_dict(obj.to_dict() | {"status": with_status})
         owner, children, session = self._begin(obj, Record(obj, self._clock), attempt)
         return Reconciliation(owner, children, session), children
 

@@ -6,6 +6,7 @@ from informers import (
     AlreadyExistsError,
     ConflictError,
     ForbiddenError,
+    Json,
 )
 from pysedna.controller.children import causes
 from pysedna.controller.children.child_set import ChildSet
@@ -13,13 +14,15 @@ from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.children.readiness import Readiness
 from pysedna.controller.children.result import first_unready
-from pysedna.controller.errors import Cancelled, ControllerError, TemporaryError
+from pysedna.controller.errors import Cancelled, TemporaryError
+from pysedna.controller.helpers.changes import with_changes
 from pysedna.controller.loop.result import Result
 from pysedna.controller.reconciler import status
 from pysedna.controller.reconciler.call import PruneAfterwards, call_function, with_delays
 from pysedna.controller.reconciler.failure_report import ReportFailure, redacted
 from pysedna.controller.reconciler.status import Verdict
 from pysedna.controller.reconciler.status_session import StatusSession
+from pysedna.controller.reconciler.status_writer import status_of
 from pysedna.controller.reconciler.subject import Subject
 
 
@@ -44,12 +47,15 @@ class Reconciliation:
         self._raise_failed_writes()
         return with_delays(result, children)
 
-    def preview(self) -> None:
-        """Call the function and prune, without our finalizer and the status. The attempt must be a dry run."""
-        if not self._spec.is_managed(self._owner.obj):
-            raise ControllerError("it has opted out, and a dry run does not finalize")
+    def preview(self) -> Json:
+        """Call the function and prune, without our finalizer and the status. The attempt must be a dry run.
+
+        :return: the status as the function has left it
+        """
         with PruneAfterwards(self._children):
             call_function(self._spec.reconcile, self._children, self._session)
+        change = self._session.change()
+        return dict(with_changes(status_of(self._owner.obj), change.old, change.new))
 
     def _add_finalizer(self) -> None:
         """Add our finalizer if there is something to finalize. It takes the place of the former finalizers."""

@@ -17,6 +17,7 @@ from pysedna.controller.diff.runner import Runner
 from pysedna.controller.helpers.ownership import owner_reference
 from pysedna.controller.loop.predicates import label_selector
 from pysedna.testing import reconcile_once
+from tests.controller.children.apps import APP, definition
 from tests.controller.diff.previewing import (
     CONFIG_MAP,
     DEPLOYMENT,
@@ -52,8 +53,11 @@ class Site:
         def reconcile(owner: Json, context: Context) -> None:
             function(context)
 
-        only_ours = CacheOptions(namespaces=[self.namespace], fields="metadata.name=site")
+        only_ours = self.cache("site")
         return lambda manager: manager.reconciler(OWNER, reconcile, owns=self.owns, cache=only_ours, **self.options)
+
+    def cache(self, name: str) -> CacheOptions:
+        return CacheOptions(namespaces=[self.namespace], fields=f"metadata.name={name}")
 
     def run(self, function: Function) -> None:
         reconcile_once(self.setup(function), self.client, f"{self.namespace}/site", rbac=False)
@@ -95,8 +99,109 @@ def test_a_function_that_stops_at_an_unready_child_is_not_previewed(site: Site) 
     def function(context: Context) -> None:
         context.apply_children([child(DEPLOYMENT, "web", spec=workload("web", "web:1"))], prune=False)
 
+    assert "did not name all children" in site.preview(function).error
     site.run(function)
     assert "may be waiting for Deployment" in site.preview(function).error
+
+
+def test_a_function_that_returns_before_its_children_is_not_previewed_unless_it_owns_none(site: Site) -> None:
+    assert "returned before apply_children" in site.preview(lambda context: None).error
+    site.owns = []
+    assert outline(site.preview(lambda context: None)) == []
+
+
+def test_a_function_that_a_refused_child_interrupts_is_not_previewed(site: Site) -> None:
+    invalid = [child(DEPLOYMENT, "web", spec=workload("web", "web:1") | {"selector": {"matchLabels": {"a": "b"}}})]
+    assert "stopped at a refused" in site.preview(lambda context: context.apply_children(invalid, prune=False)).error
+
+
+def test_a_function_that_changes_its_own_object_is_not_previewed(site: Site) -> None:
+    def function(context: Context) -> None:
+        context.client.resource(OWNER).patch(f"{site.namespace}/site", {"metadata": {"labels": {"step": "2"}}})
+        context.apply_children([])
+
+    assert "changes the object itself" in site.preview(function).error
+
+
+def test_a_changed_autoscaler_is_not_previewed(site: Site) -> None:
+    def autoscaler(limit: int) -> Function:
+        target = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "db"}
+        return children([child(site.owns[0], "db", spec={"scaleTargetRef": target, "maxReplicas": limit})])
+
+    site.owns = [("autoscaling/v2", "HorizontalPodAutoscaler")]
+    site.run(autoscaler(5))
+    assert outline(site.preview(autoscaler(5))) == []
+    assert "may scale its workload down" in site.preview(autoscaler(2)).error
+
+
+@pytest.fixture
+def app(cluster: Cluster, site: Site) -> tuple[str, str]:
+    """A custom kind with a status."""
+    cluster.install_crds([definition()])
+    return APP
+
+
+def test_a_custom_child_is_not_previewed_if_it_changes(site: Site, app: tuple[str, str]) -> None:
+    site.owns = [app]
+    site.run(children([child(app, "db", spec={"version": 1})]))
+    assert outline(site.preview(children([child(app, "db", spec={"version": 1})]))) == []
+    for desired, action in (([child(app, "db", spec={"version": 2})], "change"), ([], "delete")):
+        result = site.preview(children(desired))
+        assert "is a custom object" in result.error
+        assert [each.action for each in result.changes] == [action]
+
+
+@pytest.mark.parametrize("way", ["return", "save_status", "update_status", "client"])
+def test_a_function_that_acts_on_its_new_status_is_not_previewed(site: Site, app: tuple[str, str], way: str) -> None:
+    def reconcile(obj: Json, context: Context) -> None:
+        step = obj["status"].get("step", 0)
+        context.apply_children([child(CONFIG_MAP, name) for name in ("first", "late")[: 1 + (step == 2)]])
+        if way == "update_status":
+            context.update_status(lambda latest: latest["status"].update(step=step + 1))
+        elif way == "client":
+            context.client.resource(app).patch(key, {"status": {"step": step + 1}}, subresource="status")
+        else:
+            obj["status"]["step"] = step + 1
+        if way == "save_status":
+            context.save_status()
+
+    key, cache = site.client.resource(app).create(child(app, "db", site.namespace)).key, site.cache("db")
+    result = preview(lambda manager: manager.reconciler(app, reconcile, owns=[CONFIG_MAP], cache=cache), site.client)
+    assert "its next reconcile differs" in result.error
+    assert [each.name for each in result.changes] == ["first", "late"]
+
+
+def test_a_status_that_always_changes_does_not_prevent_a_preview(site: Site, app: tuple[str, str]) -> None:
+    def reconcile(obj: Json, context: Context) -> None:
+        obj["status"]["checked"] = secrets.token_hex()
+        context.apply_children([child(CONFIG_MAP, "nonce", data={"value": secrets.token_hex()})])
+
+    site.client.resource(app).create(child(app, "db", site.namespace))
+    cache = site.cache("db")
+    result = preview(lambda manager: manager.reconciler(app, reconcile, owns=[CONFIG_MAP], cache=cache), site.client)
+    assert outline(result) == ["create ConfigMap nonce"]
+
+
+def test_a_plain_controller_that_changes_the_status_is_not_previewed(site: Site, app: tuple[str, str]) -> None:
+    def reconcile(key: Any, context: Context) -> None:
+        context.client.resource(app).patch(key, {"status": {"step": 1}}, subresource="status")
+
+    site.client.resource(app).create(child(app, "db", site.namespace))
+    result = preview(lambda manager: manager.controller("plain", app, reconcile, cache=site.cache("db")), site.client)
+    assert "changes the status" in result.error
+
+
+def test_a_stricter_manages_shows_what_it_deletes(site: Site) -> None:
+    site.options = {"manages": lambda obj: True}
+    site.run(database())
+    site.options = {"manages": lambda obj: False}
+    expected = ["change ServiceAccount site", "delete StatefulSet db, pods stop, data is deleted"]
+    assert outline(site.preview(database())) == expected
+    site.options["finalize"] = lambda obj, context: pytest.fail("finalize was called")
+    result = site.preview(database())
+    assert ("does not call finalize" in result.error, len(result.changes)) == (True, 2)
+    assert site.client.resource(STATEFUL_SET).get(f"{site.namespace}/db").deletion_timestamp is None
+    site.client.resource(OWNER).patch(f"{site.namespace}/site", {"metadata": {"finalizers": None}})
 
 
 def test_children_are_new_if_their_namespace_or_crd_does_not_exist_yet(site: Site) -> None:
@@ -230,6 +335,7 @@ def test_subresources_and_generated_names_are_dry_runs_too(site: Site) -> None:
         context.client.resource("v1", "Pod").create(eviction, subresource="eviction")
         context.client.resource(DEPLOYMENT).patch(web.key, {"spec": {"replicas": 0}}, subresource="scale")
         context.client.resource(CONFIG_MAP).create({"metadata": {"generateName": "a-", "namespace": site.namespace}})
+        context.apply_children([])
 
     expected = ["delete Pod one, pods stop", "change Deployment web, pods stop", "create ConfigMap a-*"]
     assert outline(site.preview(function)) == expected

@@ -1,0 +1,94 @@
+"""`Trial`: one reconcile of one object as a dry run, and whether it has shown all that the operator would do."""
+
+from __future__ import annotations
+
+import inspect
+from dataclasses import dataclass, field
+
+from informers import Json, Object
+from pysedna.controller.children.child_set import ChildSet
+from pysedna.controller.children.marks import ChildId
+from pysedna.controller.children.pause import is_paused
+from pysedna.controller.children.result import first_unready
+from pysedna.controller.diff.recording import NEW_VERSION, Recording
+from pysedna.controller.errors import ControllerError
+from pysedna.controller.helpers.changes import rebase
+from pysedna.controller.loop.attempt import Attempt
+from pysedna.controller.loop.controller import Controller
+from pysedna.controller.reconciler.reconciler import ObjectReconciler
+from pysedna.controller.reconciler.status_writer import status_of
+
+
+@dataclass(slots=True)
+class Trial:
+    """Calls the functions of the controllers of `obj`, and keeps what they leave besides their writes.
+
+    :param recording: gets the writes
+    :param given_status: what the functions see in place of the stored status
+    """
+
+    obj: Object
+    recording: Recording
+    given_status: Json | None = None
+    children: list[ChildSet] = field(default_factory=list)
+    next_status: Json | None = None
+    """The status that the next reconcile would see. None if the functions have not changed the status."""
+    has_opted_out: bool = False
+
+    def reconcile(self, controller: Controller, attempt: Attempt) -> None:
+        """Call the function of one controller. Raises what it raises, or ControllerError if more may follow."""
+        handler, obj = controller.reconciler, self.obj
+        attempt.seen_secrets.add(controller.kind, obj)
+        if obj.deletion_timestamp is not None:
+            if not isinstance(handler, ObjectReconciler) or handler.spec.is_finalizing(obj):
+                raise ControllerError("it is being deleted, and a dry run does not finalize")
+        elif isinstance(handler, ObjectReconciler):
+            self._reconcile_object(handler, attempt)
+        elif is_paused(obj):  # such a function checks the annotation itself, and would do nothing
+            raise ControllerError(f"it is paused, and {controller.name} was not added with manager.reconciler")
+        else:
+            if inspect.isawaitable(result := handler(obj.key, attempt)):
+                attempt.run_coroutine(result, attempt)
+            # Such a function reads the object itself, so we cannot call it again with the new status.
+            before, after = self._written_status()
+            if before != after:
+                raise ControllerError(f"{controller.name} changes the status, and may do more in its next reconcile")
+
+    def _reconcile_object(self, handler: ObjectReconciler, attempt: Attempt) -> None:
+        if (prepared := handler.prepare_preview(self.obj.key, attempt, with_status=self.given_status)) is None:
+            return
+        reconciliation, children = prepared
+        self.children.append(children)
+        if not handler.spec.is_managed(children.owner.obj):
+            self.has_opted_out = True
+            children.pruner.finalize()
+            if handler.spec.finalize is not None:
+                raise ControllerError("it has opted out, and a dry run does not call finalize")
+            return
+        seen = status_of(children.owner.obj)
+        left = reconciliation.preview()
+        left = rebase(*self._written_status(), left)  # the function may have used the client instead
+        if left != seen:
+            self.next_status = rebase(seen, left, self.next_status or seen)
+        _check_finished(children, owns_kinds=bool(handler.spec.owns))
+
+    def _written_status(self) -> tuple[Json, Json]:
+        """Return the status of the object before and after the recorded writes."""
+        entry = self.recording.entries.get(ChildId.of(self.obj))
+        before, after = (entry.before or {}, entry.after or {}) if entry else ({}, {})
+        return before.get("status") or {}, after.get("status") or {}
+
+
+def _check_finished(children: ChildSet, *, owns_kinds: bool) -> None:
+    """Raise if a function that has returned may have more to do than we have seen."""
+    # With check=False, a failed deletion has not raised, and has no outcome.
+    if errors := [error for error in children.failures.errors if not children.has_failed_with(error)]:
+        raise errors[0]
+    if children.is_complete or not owns_kinds:
+        return
+    if not (outcomes := children.outcomes.values()):
+        raise ControllerError("the function returned before apply_children, so its children are unknown")
+    # `Children.ready` is true in a dry run, but the function may have looked at the status of a child instead.
+    unchanged = [each for each in outcomes if each.stored is not None and each.stored.resource_version != NEW_VERSION]
+    waiting = f", and may be waiting for {unready[0]}" if (unready := first_unready(unchanged)) else ""
+    raise ControllerError(f"the function did not name all children{waiting}")
