@@ -36,9 +36,10 @@ _COLORS = {
 }
 _COUNTS = {  # for one object, and for several
     "change": ("would change", "change"),
+    "delete_data": ("deletes data", "delete data"),
+    "stop_pods": ("stops pods", "stop pods"),
     "restart_pods": ("restarts pods", "restart pods"),
     "run_jobs": ("runs a Job", "run Jobs"),
-    "delete_data": ("deletes data", "delete data"),
     "refused": ("is refused", "are refused"),
     "not_previewed": ("was not previewed", "were not previewed"),
     "paused": ("is paused", "are paused"),
@@ -94,7 +95,7 @@ def command(**values: Any) -> None:
 
     from informers.support import describe_exception
     from pysedna.controller.diff.dry_run import DryRun
-    from pysedna.controller.diff.report import summarize
+    from pysedna.controller.diff.report import by_harm, summarize
 
     options, dry_run = DiffOptions(**values), DryRun()
     if invalid := [each for each in options.objects if each.count("/") != 1]:
@@ -110,6 +111,7 @@ def command(**values: Any) -> None:
         else:
             Failure(redact(error.message if isinstance(error, Failure) else describe_exception(error))).show()
         sys.exit(_ERROR)
+    previews = by_harm(previews)
     summary = summarize(previews)
     if options.output == "json":
         result = {"warnings": warnings, "objects": previews, "summary": summary}
@@ -220,6 +222,8 @@ def render(previews: Sequence["Preview"], warnings: Sequence[str], summary: "Sum
     parts = [f"{counts[name]} {words[counts[name] != 1]}" for name, words in _COUNTS.items() if counts[name]]
     parts = ["no changes", *parts] if summary.exit_code == 0 else parts
     yield click.style(f"{summary.objects} object{'s' * (summary.objects != 1)}: {', '.join(parts)}", bold=True)
+    for name in summary.objects_losing_data:  # all of them, and last, because the top may have scrolled away
+        yield click.style(f"  {name} would lose data", fg="red", bold=True)
 
 
 def _name(item: "Preview | Change") -> str:

@@ -7,7 +7,7 @@
    runs, and keeps the results in a `Recording`.
 3. `changes` compares each result with the stored object, and `effects` tells what that means for pods and data. For
    a workload, that depends on the pods and claims that `dependents` reads.
-4. `report` groups and counts the changes.
+4. `report` sorts, groups and counts the changes.
 
 Invariants:
 

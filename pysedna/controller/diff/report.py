@@ -1,4 +1,4 @@
-"""`Preview`, the result for one object, and how many of them are grouped and counted. Pure."""
+"""`Preview`, the result for one object, and how many of them are sorted, grouped and counted. Pure."""
 
 from __future__ import annotations
 
@@ -8,8 +8,26 @@ from dataclasses import dataclass, replace
 
 import msgspec
 
+from informers import ObjectKey
 from pysedna.controller.diff.changes import Change
 from pysedna.controller.diff.effects import Effect
+
+_NOT_PREVIEWED = "not previewed"
+# The effects and actions, beginning with the most harmful.
+_HARM = (
+    Effect.DELETE_DATA,
+    Effect.STOP,
+    Effect.RESTART,
+    _NOT_PREVIEWED,
+    "refused",
+    Effect.RUN_AGAIN,
+    Effect.RUN,
+    "delete",
+    "replace",
+    "change",
+    "create",
+    "held",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,16 +47,21 @@ class Preview:
 
 @dataclass(frozen=True, slots=True)
 class Summary:
-    """How many objects there are, and to how many of them each of these applies."""
+    """How many objects there are, and to how many of them each of these applies.
+
+    :param objects_losing_data: the kinds and keys of those that `delete_data` counts, such as "Shop default/books"
+    """
 
     objects: int
     change: int
     restart_pods: int
+    stop_pods: int
     run_jobs: int
     delete_data: int
     refused: int
     not_previewed: int
     paused: int
+    objects_losing_data: tuple[str, ...]
 
     @property
     def exit_code(self) -> int:
@@ -67,18 +90,36 @@ def summarize(previews: Sequence[Preview]) -> Summary:
     """Count the objects."""
 
     def count(*wanted: str) -> int:
-        return sum(any(not {c.action, *c.effects}.isdisjoint(wanted) for c in each.changes) for each in previews)
+        return sum(not _words(each.changes).isdisjoint(wanted) for each in previews)
 
+    losing_data = [each for each in previews if Effect.DELETE_DATA in _words(each.changes)]
     return Summary(
         objects=len(previews),
         change=count("create", "change", "replace", "delete"),
         restart_pods=count(Effect.RESTART),
+        stop_pods=count(Effect.STOP),
         run_jobs=count(Effect.RUN, Effect.RUN_AGAIN),
-        delete_data=count(Effect.DELETE_DATA),
+        delete_data=len(losing_data),
         refused=count("refused"),
         not_previewed=sum(bool(each.error) for each in previews),
         paused=sum(each.paused for each in previews),
+        objects_losing_data=tuple(f"{each.kind} {ObjectKey(each.namespace, each.name)}" for each in losing_data),
     )
+
+
+def by_harm(previews: Sequence[Preview]) -> list[Preview]:
+    """Sort the objects, and the changes of each, so that the most harmful come first. Equal ones keep their order."""
+
+    def rank(words: set[str]) -> int:
+        return next((index for index, word in enumerate(_HARM) if word in words), len(_HARM))
+
+    def with_sorted_changes(preview: Preview) -> Preview:
+        return replace(preview, changes=tuple(sorted(preview.changes, key=lambda change: rank(_words([change])))))
+
+    def rank_object(preview: Preview) -> int:
+        return rank(_words(preview.changes) | ({_NOT_PREVIEWED} if preview.error else set()))
+
+    return sorted(map(with_sorted_changes, previews), key=rank_object)
 
 
 def group(previews: Sequence[Preview]) -> list[list[Preview]]:
@@ -91,3 +132,7 @@ def group(previews: Sequence[Preview]) -> list[list[Preview]]:
                 text = re.sub(rf"(?<![a-z0-9]){re.escape(name)}(?![a-z0-9])", placeholder, text) if name else text
             groups.setdefault((each.kind, text), []).append(each)
     return [*groups.values()]
+
+
+def _words(changes: Sequence[Change]) -> set[str]:
+    return {word for change in changes for word in (change.action, *change.effects)}

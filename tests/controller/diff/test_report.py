@@ -12,7 +12,7 @@ from pysedna.controller.children.marks import ChildId
 from pysedna.controller.diff.changes import Change, FieldChange, change_of, differences
 from pysedna.controller.diff.effects import Effect
 from pysedna.controller.diff.recording import RecordedObject
-from pysedna.controller.diff.report import Preview, group, summarize
+from pysedna.controller.diff.report import Preview, by_harm, group, summarize
 
 KEY = ObjectKey("default", "a")
 A, B = {"name": "a", "value": 1}, {"name": "b", "value": 2}
@@ -72,6 +72,32 @@ def test_changes_that_differ_only_in_the_names_of_their_objects_form_a_group() -
 )
 def test_exit_codes(preview: Preview, code: int) -> None:
     assert summarize([Preview("Shop", "", "unchanged"), preview]).exit_code == code
+
+
+def with_effects(name: str, *effects: Effect) -> Preview:
+    return Preview("Shop", "ns", name, changes=tuple(Change("change", "Pod", "ns", each, (each,)) for each in effects))
+
+
+def test_the_most_harmful_objects_and_changes_come_first() -> None:
+    previews = [
+        with_effects("unchanged"),
+        with_effects("harmless", Effect.KEEP),
+        Preview("Shop", "ns", "unknown", error="it failed"),
+        with_effects("restart", Effect.RESTART),
+        with_effects("stop", Effect.STOP),
+        with_effects("loss", Effect.RUN, Effect.DELETE_DATA, Effect.RESTART),
+    ]
+    result = by_harm(previews)
+    assert [each.name for each in result] == ["loss", "stop", "restart", "unknown", "harmless", "unchanged"]
+    assert [each.name for each in result[0].changes] == [Effect.DELETE_DATA, Effect.RESTART, Effect.RUN]
+
+
+def test_the_summary_names_every_object_that_would_lose_data() -> None:
+    previews = [with_effects("safe", Effect.STOP), *(with_effects(name, Effect.DELETE_DATA) for name in "abcdefgh")]
+    assert [*map(click.unstyle, render(previews, [], summarize(previews)))][-9:] == [
+        "9 objects: 9 change, 8 delete data, 1 stops pods",
+        *(f"  Shop ns/{name} would lose data" for name in "abcdefgh"),
+    ]
 
 
 def test_the_text_begins_with_the_warnings_and_shows_the_changed_lines_of_a_file() -> None:
