@@ -84,9 +84,13 @@ def _check_finished(children: ChildSet, *, owns_kinds: bool) -> None:
     # With check=False, a failed deletion has not raised, and has no outcome.
     if errors := [error for error in children.failures.errors if not children.has_failed_with(error)]:
         raise errors[0]
+    outcomes = children.outcomes.values()
+    # The operator leaves such a child alone for now. Its successor may have another template for the same pods.
+    if terminating := [each.id for each in outcomes if each.stored is not None and each.stored.deletion_timestamp]:
+        raise ControllerError(f"{terminating[0]} is being deleted, and will be created again afterwards")
     if children.is_complete or not owns_kinds:
         return
-    if not (outcomes := children.outcomes.values()):
+    if not outcomes:
         raise ControllerError("the function returned before apply_children, so its children are unknown")
     # `Children.ready` is true in a dry run, but the function may have looked at the status of a child instead.
     unchanged = [each for each in outcomes if each.stored is not None and each.stored.resource_version != NEW_VERSION]

@@ -123,6 +123,15 @@ def test_a_function_that_changes_its_own_object_is_not_previewed(site: Site) -> 
     assert "changes the object itself" in site.preview(function).error
 
 
+def test_a_child_that_will_be_created_again_once_it_is_gone_is_not_previewed(site: Site) -> None:
+    stateful_sets, key = site.client.resource(STATEFUL_SET), f"{site.namespace}/db"
+    site.run(database())
+    stateful_sets.patch(key, {"metadata": {"finalizers": ["example.com/slow"]}})
+    stateful_sets.delete(key, propagation="Orphan")
+    assert "is being deleted, and will be created again" in site.preview(database(image="db:2")).error
+    stateful_sets.patch(key, {"metadata": {"finalizers": None}})
+
+
 def test_a_changed_autoscaler_is_not_previewed(site: Site) -> None:
     def autoscaler(limit: int) -> Function:
         target = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "db"}
