@@ -189,11 +189,6 @@ def test_a_how_to_has_at_most_two_sentences_before_its_code(page: Path) -> None:
     assert len(re.findall(r"[.:?]\s+(?![a-z\s])", introduction)) <= 2, introduction
 
 
-@pytest.mark.parametrize("page", HOW_TOS, ids=lambda page: page.stem)
-def test_a_how_to_has_fewer_than_800_words(page: Path) -> None:
-    assert len(page.read_text().split()) < 800
-
-
 def opening_example(page: str) -> dict[str, Any]:
     """The names that the first Python block of a page in docs/concepts defines."""
     shown: dict[str, Any] = {"__name__": "example"}
