@@ -136,6 +136,7 @@ def test_a_cause_is_written_once_whatever_states_its_pod_goes_through(operator: 
 
 def test_a_rollout_that_makes_progress_costs_no_request_and_leaves_no_timer(operator: Operator) -> None:
     operator.own(workload(STATEFUL_SET, replicas=5))
+    operator.client.clear_actions()  # the creation has looked for pods to adopt
     for count in range(1, 6):
         operator.settle(10)
         operator.set_status(observedGeneration=1, replicas=count, readyReplicas=count, updatedReplicas=count)

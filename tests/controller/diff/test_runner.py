@@ -270,14 +270,14 @@ def test_a_paused_object_is_previewed_but_a_paused_child_is_held(site: Site) -> 
     assert outline(result) == ["change ConfigMap free", "held ConfigMap repaired", "held ConfigMap surplus"]
 
 
-def database(size: str = "1Gi", image: str = "db:1", service: str = "db") -> Function:
+def database(size: str = "1Gi", image: str = "db:1", service: str = "db", **fields: Any) -> Function:
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
     spec = workload("db", image) | {
         "serviceName": service,
         "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": claim}],
         "persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"},
     }
-    return children([child(STATEFUL_SET, "db", spec=spec)])
+    return children([child(STATEFUL_SET, "db", spec=spec | fields)])
 
 
 def test_the_outcomes_for_a_stateful_set_are_told_apart(site: Site) -> None:
@@ -293,8 +293,9 @@ def test_the_outcomes_for_a_stateful_set_are_told_apart(site: Site) -> None:
     with suppress(AlreadyExistsError):  # not every cluster runs the StatefulSet controller
         site.client.resource("v1", "Pod").create(pod)
     for function, expected in [
-        (database(size="2Gi"), "replace StatefulSet db, pods keep running, claims are kept"),
-        (database(size="2Gi", image="db:2"), "replace StatefulSet db, pods restart, claims are kept"),
+        (database(size="2Gi"), ""),
+        (database(size="2Gi", image="db:2"), "change StatefulSet db, pods restart"),
+        (database(podManagementPolicy="Parallel"), "replace StatefulSet db, pods keep running, claims are kept"),
         (
             database(service="peers"),
             "delete Pod db-0, pods stop; replace StatefulSet db, pods restart, claims are kept",
@@ -313,13 +314,7 @@ def test_the_outcomes_for_a_stateful_set_are_told_apart(site: Site) -> None:
 @ONLY_REAL
 @pytest.mark.parametrize(
     ("can_grow", "expected"),
-    [
-        (
-            True,
-            ["change PersistentVolumeClaim data-db-0", "replace StatefulSet db, pods keep running, claims are kept"],
-        ),
-        (False, ["refused StatefulSet db"]),
-    ],
+    [(True, ["change PersistentVolumeClaim data-db-0"]), (False, ["refused StatefulSet db"])],
 )
 def test_the_storage_class_decides_whether_a_claim_grows(site: Site, can_grow: bool, expected: list[str]) -> None:
     kind, claims = ("storage.k8s.io/v1", "StorageClass"), site.client.resource(CLAIM)
