@@ -114,18 +114,11 @@ class StatefulSetRules(KindRules):
             replicas = max(replicas, adopted)
         if predecessor is None and replicas == desired_spec.get("replicas", 1):
             return creation
-        if self._dry_run:
-            return self._preview_creation(child, creation, body, replicas)
-        return succession.inheriting(creation, body | {"spec": body["spec"] | {"replicas": replicas}})
-
-    def _preview_creation(self, child: Desired, creation: Write, body: Json, replicas: int) -> Write:
-        """Return the creation of the StatefulSet as it will be after the next reconcile too."""
-        desired = creation.body["spec"].get("replicas", replicas)
-        if desired < replicas and child.id not in self._previewed:
-            raise ControllerError(
-                f"{child.id} would start with {replicas} replicas, and may then be scaled to {desired}"
+        if self._dry_run:  # a preview shows the StatefulSet as it will be after the next reconcile
+            return replace(
+                creation, body=body | {"spec": body["spec"] | {"replicas": desired_spec.get("replicas", replicas)}}
             )
-        return replace(creation, body=body | {"spec": body["spec"] | {"replicas": desired}})
+        return succession.inheriting(creation, body | {"spec": body["spec"] | {"replicas": replicas}})
 
     def _wait_until_at_rest(self, child: Desired, stored: Object, new_spec: Json) -> None:
         obstacle = succession.obstacle(child, stored, new_spec)
