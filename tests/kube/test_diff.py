@@ -106,12 +106,15 @@ def children(client: Client) -> dict[ChildId, Json]:
 def upgrade(client: Client, version: Json) -> bool:
     """Reconcile until nothing changes, and return whether that has succeeded."""
     while True:
+        for obj in client.resource(STATEFUL_SET).iterate():  # as its controller would
+            status = {"observedGeneration": obj.generation}
+            client.resource(STATEFUL_SET).patch(obj.key, {"status": status}, subresource="status")
         try:
-            reconcile_once(operator(version, ready=True), client, "default/shop", rbac=False)
+            result = reconcile_once(operator(version, ready=True), client, "default/shop", rbac=False)
         except (TemporaryError, InvalidError):
             return False
         replaced = [obj for kind in (JOB, STATEFUL_SET) for obj in client.resource(kind).iterate() if obj.finalizers]
-        if not replaced:
+        if not replaced and result is None:
             return True
         for obj in replaced:  # as the garbage collector would
             client.resource(obj.api_version, obj.kind).patch(obj.key, {"metadata": {"finalizers": None}})
