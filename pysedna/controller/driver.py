@@ -66,14 +66,20 @@ class Driver:
                     break
         return excluded
 
-    def run_once(self, key: ObjectKey) -> Result | None:
-        """Reconcile one key on this thread, as a new process would. Return or raise what the reconcile does."""
+    def run_once(self, key: ObjectKey, *, cascade: bool = False) -> Result | None:
+        """Reconcile one key on this thread, as a new process would. Return or raise what the reconcile does.
+
+        :param cascade: the process has seen that the object was deleted with its children
+        :raises ValueError: `cascade` is set for a plain controller, or for an object that is not being deleted
+        """
         controller, processor = self._controller, self._processor
         processor.run_all = one_by_one
         for watch, informer in controller.sources:
             cached = informer.lister.list() if informer.has_synced() else ()
             for observe, obj in itertools.product(watch.observers, cached):
                 observe(Event(EventType.ADD, None, obj, Reason.INITIAL))
+        if cascade:
+            self._assume_cascade(key)
         controller.queue.add(key)  # the attempt asks the queue for the priority
         attempt = processor.new_attempt(key, threading.Event(), str(uuid.uuid4()))
         with processor.runtime.opened():
@@ -85,6 +91,16 @@ class Driver:
         if isinstance(outcome, Exception):
             raise outcome
         return outcome
+
+    def _assume_cascade(self, key: ObjectKey) -> None:
+        controller = self._controller
+        if not isinstance(controller.reconciler, ObjectReconciler):
+            raise ValueError(f"cascade=True needs a controller of manager.reconciler, which {controller.name} is not")
+        if (obj := controller.cache.get(key)) is None:
+            return  # it had no finalizer, or an earlier reconcile has removed the finalizer
+        if obj.deletion_timestamp is None:
+            raise ValueError(f"cascade=True describes a deletion, but {obj.kind} {key} is not being deleted")
+        controller.reconciler.assume_cascade(obj)
 
     @contextmanager
     def stepping(

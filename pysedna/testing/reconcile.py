@@ -23,6 +23,7 @@ def reconcile_once(
     key: KeyLike,
     *,
     name: str | None = None,
+    cascade: bool = False,
     lifespans: Values | None = None,
     rbac: bool = True,
 ) -> Result | None:
@@ -35,10 +36,13 @@ def reconcile_once(
     :param client: such as a `FakeClient` that has the object
     :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
     :param name: that of the controller, if `setup` adds several
+    :param cascade: act as an operator that was running when the object was deleted, and has seen that the deletion
+        cascades. A newly started operator cannot know that, so it keeps the children outside the object's namespace
     :param lifespans: stand-ins: the value for each lifespan that is not to run
     :param rbac: check the requests against `pysedna.controller.Manager.permissions`
     :raises AssertionError: a permission is missing; the message has the line to add
-    :raises ValueError: there is not exactly one such controller, or no object of its kind can have this key
+    :raises ValueError: there is not exactly one such controller, or no object of its kind can have this key; or
+        `cascade` is set for a plain controller, or for an object that is not being deleted
     """
     __tracebackhide__ = True
     log = AccessLog()
@@ -54,7 +58,7 @@ def reconcile_once(
         (driver := Driver(found[0])).wait_for_caches(_SYNC_SECONDS)
         found[0].cache.informer.lister.get(key)  # raises ScopeError, because such a key would pass for a deleted object
         try:
-            return driver.run_once(as_key(key))
+            return driver.run_once(as_key(key), cascade=cascade)
         finally:
             if rbac:
                 log.assert_permitted(manager)

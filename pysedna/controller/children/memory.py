@@ -25,8 +25,6 @@ class Memory:
         """For each child, the state for which `KindRules.follow_up` has finished. This only saves requests."""
         self.waiting_since: dict[ChildId, float] = {}
         """For each child whose rules poll for something, the clock time at which they began."""
-        self.has_created = False
-        """Whether a reconcile has tried to create a child, see `propagation`."""
         self.unanswered: dict[ChildId, tuple[str, str]] = {}
         """The children outside its namespace whose creation has failed but may still be applied, with their kinds."""
 

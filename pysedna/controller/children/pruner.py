@@ -76,15 +76,14 @@ class Pruner:
     def find_policy(self, seen: Policy | None, applied: Collection[Outcome] = ()) -> None:
         """Find out how the owner was deleted, if any child depends on that, and record it in the owner.
 
-        We may infer the policy from children that we are about to delete. A later reconcile needs the record instead.
+        Only this process has seen the events of the owner. After a restart, the record takes their place.
 
         :param seen: what the events of the owner have proved
         :param applied: the children that this reconcile has written
         """
 
         def record(current: Object) -> Json | None:
-            witnesses, has_created = self._read_witnesses(children), self._client.memory.has_created
-            self.policy = propagation.decide(replace(owner, obj=current), witnesses, seen, has_created=has_created)
+            self.policy = propagation.decide(replace(owner, obj=current), self._read_witnesses(children), seen)
             value = propagation.annotation(current, self.policy)
             is_recorded = value == current.annotations.get(marks.PROPAGATION)
             return None if is_recorded else {"metadata": {"annotations": {marks.PROPAGATION: value}}}

@@ -96,7 +96,6 @@ class ChildWriter:
         if write.takes and stored is not None:
             self._check_takeover(stored, write.takes)
         if stored is None:
-            self._memory.has_created = True
             write = rules.before_creation(desired, write)
         try:
             return write, self._client.send(desired.kind, desired.id, write)

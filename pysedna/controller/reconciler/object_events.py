@@ -54,7 +54,7 @@ class ObjectEvents:
             self.deletions.pop(obj.uid, None)
             self._delays.pop(obj.key, None)
         elif obj.deletion_timestamp is not None:
-            self.deletions[obj.uid] = propagation.of_event(event) or self.deletions.get(obj.uid)
+            self.deletions[obj.uid] = propagation.after_event(self.deletions.get(obj.uid), event)
             if event.reason is Reason.INITIAL and self._spec.finalize is not None:
                 self._warn_of_other_finalizers(obj)
 

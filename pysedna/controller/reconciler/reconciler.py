@@ -141,6 +141,10 @@ class ObjectReconciler:
                 with self._lock:
                     self._awaiting[obj.key] = obj
 
+    def assume_cascade(self, obj: Object) -> None:
+        """Act as if the event of the deletion of `obj` had proved a cascade. For tools that deliver no events."""
+        self._events.deletions[obj.uid] = "Cascade"
+
     def prepare_preview(
         self, key: ObjectKey, attempt: Attempt, *, with_status: Json | None = None
     ) -> tuple[Reconciliation, ChildSet] | None:
