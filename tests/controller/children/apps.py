@@ -79,11 +79,19 @@ class App:
         self.client, self.namespace, self.kind = client, namespace, kind
         self.key = client.resource(kind).create({"metadata": {"name": "a", "namespace": namespace}}).key
 
-    def reconcile(self, function: Callable[[Any, Context], Any], *owns: Any, model: Any = None, **options: Any) -> None:
+    def reconcile(
+        self,
+        function: Callable[[Any, Context], Any],
+        *owns: Any,
+        model: Any = None,
+        cascade: bool = False,
+        **options: Any,
+    ) -> None:
         reconcile_beside_controllers(
             lambda manager: manager.reconciler(model or self.kind, function, owns=owns, **options),
             self.client,
             self.key,
+            cascade=cascade,
             rbac=False,
         )
 

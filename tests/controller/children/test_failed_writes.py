@@ -111,7 +111,7 @@ def test_an_owner_waits_for_a_refused_deletion_even_if_finalize_does_not_check()
     client.resource(APP).delete(app.key)
     client.fail_next("delete", "ClusterRole", ForbiddenError("no"))
     with pytest.raises(ForbiddenError):
-        app.reconcile(apply, (role["apiVersion"], role["kind"]), MAP, finalize=apply)
+        app.reconcile(apply, (role["apiVersion"], role["kind"]), MAP, finalize=apply, cascade=True)
     assert app.get().finalizers
 
 

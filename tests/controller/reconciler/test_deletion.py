@@ -1,10 +1,9 @@
-"""Children outside the owner's namespace are deleted only on evidence, and `finalize` prunes like `reconcile`."""
+"""Children outside the owner's namespace are deleted only with proof, and `finalize` prunes like `reconcile`."""
 
 from collections.abc import Iterator
 from typing import Any
 
 import pytest
-import time_machine
 
 from informers import Event, EventType, Object, Reason, RequestTimeout
 from pysedna.controller import Cancelled, Context, Owns, Result
@@ -15,23 +14,18 @@ from tests.controller.children.apps import APP, JOB, MAP, App, Json, child, cond
 from tests.controller.children.program import Programs
 
 ROLE = ("rbac.authorization.k8s.io/v1", "ClusterRole")
-BEFORE, DELETED, AFTER = (f"2030-01-01T00:00:0{second}Z" for second in (1, 2, 3))
+DELETED = "2030-01-01T00:00:00Z"
 
 
 def stored(**metadata: Any) -> Object:
-    return Object.from_dict({"metadata": {"name": "a", "uid": "app", "creationTimestamp": BEFORE, **metadata}})
+    return Object.from_dict({"metadata": {"name": "a", "uid": "app", **metadata}})
 
 
-def owned_by(uid: str, **metadata: Any) -> Object:
-    return stored(ownerReferences=[{"apiVersion": "v1", "kind": "App", "name": "a", "uid": uid}], **metadata)
+def owned_by(uid: str) -> Object:
+    return stored(ownerReferences=[{"apiVersion": "v1", "kind": "App", "name": "a", "uid": uid}])
 
 
-REFERENCED, RELEASED, SHARED, LATE = (
-    owned_by("app"),
-    stored(),
-    owned_by("other"),
-    owned_by("app", creationTimestamp=AFTER),
-)
+REFERENCED, RELEASED, SHARED = owned_by("app"), stored(), owned_by("other")
 
 
 @pytest.fixture
@@ -56,29 +50,35 @@ def app(programs: Programs) -> App:
         pytest.param({"annotations": {PROPAGATION: "Cascade old"}}, [], None, None, id="recorded before a restore"),
         pytest.param({"annotations": {PROPAGATION: "Cascade app"}}, [RELEASED], None, None, id="orphaned later"),
         pytest.param({"annotations": {PROPAGATION: "Unknown app"}}, [REFERENCED], None, None, id="doubt lasts"),
-        pytest.param({}, [REFERENCED], None, "Cascade", id="references stay"),
+        pytest.param({}, [REFERENCED], None, None, id="a reference proves nothing"),
         pytest.param({}, [RELEASED], None, None, id="orphaned or edited"),
-        pytest.param({}, [REFERENCED, RELEASED], None, None, id="children disagree"),
-        pytest.param({}, [REFERENCED, RELEASED], "Cascade", "Cascade", id="one was edited"),
+        pytest.param({}, [REFERENCED], "Cascade", "Cascade", id="children agree with the event"),
         pytest.param({}, [RELEASED], "Cascade", None, id="children contradict the event"),
-        pytest.param({}, [SHARED], "Cascade", "Cascade", id="a second owner proves nothing"),
-        pytest.param({}, [owned_by("app", creationTimestamp=DELETED)], None, None, id="a child that may be late"),
-        pytest.param({}, [LATE], None, None, id="a late child proves nothing"),
+        pytest.param({}, [REFERENCED, RELEASED], "Cascade", None, id="a reference dispels no doubt"),
+        pytest.param({}, [SHARED], "Cascade", "Cascade", id="a second owner raises no doubt"),
     ],
 )
 def test_the_kind_of_a_deletion_follows_from_evidence(metadata: Json, children: Any, seen: Any, expected: Any) -> None:
     owner = Owner(stored(deletionTimestamp=DELETED, **metadata), "test")
-    assert propagation.decide(owner, children, seen, has_created=True) == expected
+    assert propagation.decide(owner, children, seen) == expected
 
 
 @pytest.mark.parametrize("reason", Reason)
-def test_only_the_event_of_the_request_itself_proves_a_cascading_deletion(reason: Reason) -> None:
+def test_only_the_event_of_the_request_itself_proves_a_background_deletion(reason: Reason) -> None:
     event = Event(EventType.UPDATE, stored(), stored(deletionTimestamp=DELETED), reason)
-    assert propagation.of_event(event) == ("Cascade" if reason is Reason.WATCH else None)
+    assert propagation.after_event(None, event) == ("Cascade" if reason is Reason.WATCH else None)
+    assert propagation.after_event("Cascade", event) == "Cascade"
 
 
-@pytest.mark.parametrize("near", [[], [child(MAP)]], ids=["no evidence", "a child beside the owner"])
-def test_an_operator_that_was_down_deletes_on_evidence_and_otherwise_names_what_it_keeps(
+@pytest.mark.parametrize("reason", Reason)
+def test_any_event_with_the_foreground_finalizer_proves_a_cascade_unless_orphaning_came_first(reason: Reason) -> None:
+    new = stored(deletionTimestamp=DELETED, finalizers=["foregroundDeletion"])
+    event = Event(EventType.UPDATE, stored(deletionTimestamp=DELETED), new, reason)
+    assert (propagation.after_event(None, event), propagation.after_event("Orphan", event)) == ("Cascade", "Orphan")
+
+
+@pytest.mark.parametrize("near", [[], [child(MAP)]], ids=["alone", "a child beside the owner"])
+def test_an_operator_that_was_down_keeps_the_children_outside_the_namespace_and_names_them(
     app: App, programs: Programs, near: list[Json], caplog: pytest.LogCaptureFixture
 ) -> None:
     reconcile = naming([child(ROLE), *near])
@@ -86,7 +86,18 @@ def test_an_operator_that_was_down_deletes_on_evidence_and_otherwise_names_what_
     app.client.resource(APP).delete(app.key)
     app.reconcile(reconcile, ROLE, MAP)
     assert app.get() is None
-    assert bool(programs.client.stored(*ROLE)) == ("ChildrenKept: kept ClusterRole a" in caplog.text) == (not near)
+    assert programs.client.stored(*ROLE)
+    assert "ChildrenKept: kept ClusterRole a" in caplog.text
+
+
+@pytest.mark.parametrize(("how", "left"), [("Background", 0), ("Orphan", 1)])
+def test_a_test_can_say_that_a_deletion_cascades_unless_it_visibly_orphans(
+    app: App, programs: Programs, how: Any, left: int
+) -> None:
+    app.reconcile(reconcile := naming([child(ROLE), child(MAP)]), ROLE, MAP)
+    app.client.resource(APP).delete(app.key, propagation=how)
+    app.reconcile(reconcile, ROLE, MAP, cascade=True)
+    assert len(programs.client.stored(*ROLE)) == left
 
 
 def test_children_are_named_if_only_a_missing_owner_reference_keeps_them(
@@ -95,39 +106,23 @@ def test_children_are_named_if_only_a_missing_owner_reference_keeps_them(
     app.reconcile(reconcile := naming([child(ROLE), child(MAP)]), ROLE, MAP)
     app.client.resource(MAP).patch(app.key, {"metadata": {"ownerReferences": None}})
     app.client.resource(APP).delete(app.key)
-    app.reconcile(reconcile, ROLE, MAP)
+    app.reconcile(reconcile, ROLE, MAP, cascade=True)
     assert app.get() is None
     assert programs.client.stored(*ROLE)
     assert "ChildrenKept: kept ClusterRole a" in caplog.text
 
 
-def test_orphaning_is_recognized_although_the_cache_of_the_children_lags(app: App, programs: Programs) -> None:
-    app.reconcile(reconcile := naming([child(ROLE), child(MAP)]), ROLE, MAP, name="apps")
+def test_a_second_request_that_orphans_is_recognized_although_the_caches_lag(app: App, programs: Programs) -> None:
+    reconcile = naming([child(ROLE), child(MAP)])
+    app.reconcile(reconcile, ROLE, MAP, name="apps")
+    app.client.resource(APP).delete(app.key)
+    app.reconcile(reconcile, ROLE, MAP, name="apps", cascade=True, finalize=lambda *_: Result(requeue_after=60))
     app.client.resource(APP).delete(app.key, propagation="Orphan")
     app.edit(APP, {"metadata": {"finalizers": ["pysedna.io/apps"]}})
     programs.start(APP, reconcile, owns=[ROLE, MAP], name="apps")
     programs.lag["ConfigMap"] = 0
     app.edit(MAP, {"metadata": {"ownerReferences": None}})
     programs.settle()
-    assert (app.get(), len(programs.client.stored(*ROLE))) == (None, 1)
-
-
-def test_a_child_that_a_stale_reconcile_creates_after_the_orphaning_is_no_evidence(
-    app: App, programs: Programs
-) -> None:
-    with time_machine.travel(2e9, tick=False):
-        programs.start(APP, naming([child(ROLE), child(MAP)]), owns=[ROLE, MAP], name="apps")
-        programs.settle()
-        programs.lag["App"] = int(app.get().resource_version)
-        app.client.resource(APP).delete(app.key, propagation="Orphan")
-        app.edit(APP, {"metadata": {"finalizers": ["pysedna.io/apps"]}})
-        app.client.resource(MAP).delete(app.key)
-        programs.settle()
-        assert app.get(MAP).owner_references
-        with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(propagation, "of_event", lambda event: None)  # the watch has missed the request
-            programs.lag.clear()
-            programs.settle()
     assert (app.get(), len(programs.client.stored(*ROLE))) == (None, 1)
 
 

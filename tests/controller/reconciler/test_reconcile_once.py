@@ -36,6 +36,16 @@ def test_the_exception_of_the_reconcile_is_raised(client: FakeClient) -> None:
         reconcile_once(add_reconciler, client, "default/a")
 
 
+def test_cascade_is_rejected_for_an_object_that_is_not_being_deleted(client: FakeClient) -> None:
+    with pytest.raises(ValueError, match="ConfigMap default/a is not being deleted"):
+        reconcile_once(add_reconciler, client, "default/a", cascade=True)
+
+
+def test_cascade_is_rejected_for_a_plain_controller(client: FakeClient) -> None:
+    with pytest.raises(ValueError, match=r"needs a controller of manager\.reconciler, which plain is not"):
+        reconcile_once(lambda manager: manager.controller("plain", MAP, lambda *_: None), client, "a/a", cascade=True)
+
+
 def test_an_unknown_controller_is_refused(client: FakeClient) -> None:
     with pytest.raises(ValueError, match=r"one of \['test.configmap'\], not 'other'"):
         reconcile_once(add_reconciler, client, "default/a", name="other")
