@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 
+from informers import Object
 from pysedna.controller.children import marks
 from pysedna.controller.children.marks import Adopt
 from pysedna.controller.children.owned import OwnedKinds
@@ -18,6 +20,8 @@ class Engine:
     adopt: Adopt
     kinds: OwnedKinds
     own_versions: OwnVersions
+    has_opted_out: Callable[[Object], bool]
+    """Whether the option `manages` rejects an object."""
 
     @property
     def finalizer(self) -> str:

@@ -35,6 +35,8 @@ class Pruner:
         """A child that has to be gone before the others are deleted."""
         self.policy: Policy | None = None
         """How the owner was deleted. None if it was not, or if `find_policy` has not found out."""
+        self.may_delete_outside = False
+        """Whether `find_policy` has found a reason to delete children outside the namespace of a deleted owner."""
         self.has_pruned_all = False
         """Whether `finalize` has pruned the children of an owner that has opted out."""
         self._client, self._owner, self._failures = client, client.owner, failures
@@ -89,9 +91,15 @@ class Pruner:
             return None if is_recorded else {"metadata": {"annotations": {marks.PROPAGATION: value}}}
 
         owner, children = self._owner.latest, [*self._children(applied).values()]
-        is_undecided = owner.is_deleted and self.policy is None
-        if is_undecided and (self._client.memory.unanswered or retention.to_finalize(owner, children)):
+        if not owner.is_deleted or self.policy is not None:
+            return
+        if self._client.memory.unanswered or self._to_finalize(children):
             self._owner.update(record)
+            self.may_delete_outside = self.policy == "Cascade"
+            # An opt-out is a reason to prune, so it needs no proof of a cascade. It is not recorded as such a proof,
+            # because other reconcilers of the owner read the same record.
+            if self.policy is None and self._engine.has_opted_out(self._owner.obj):
+                self.may_delete_outside = not propagation.raise_doubt(self._read_witnesses(children))
 
     def is_orphaned(self, child: Stored) -> bool:
         """Whether `child` outlives its owner because of the way in which the owner was deleted, or may have been."""
@@ -99,7 +107,7 @@ class Pruner:
         if not owner.is_deleted or child.retention is Retention.KEEP:
             return False
         if not owner.can_be_referenced(child.obj.namespace):
-            return self.policy != "Cascade"
+            return not self.may_delete_outside
         return propagation.ORPHAN in owner.obj.finalizers or not owner.is_referenced_by(child.obj)
 
     def finalize(self, applied: Collection[Outcome] = ()) -> None:
@@ -118,7 +126,7 @@ class Pruner:
             self._delete_or_raise(retention.prunable(owner, children, ())[0], children, _OPTED_OUT)
             self.has_pruned_all = True
             return
-        to_delete = retention.to_finalize(owner, children)
+        to_delete = self._to_finalize(children)
         if self.policy is None and (kept := sorted(child.id for child in to_delete if self.is_orphaned(child))):
             self._owner.warn(
                 "ChildrenKept",
@@ -141,11 +149,15 @@ class Pruner:
             return
         late = [
             child
-            for child in retention.to_finalize(owner, stored)
+            for child in self._to_finalize(stored)
             if not owner.can_be_referenced(child.obj.namespace)
             if fields.was_created_by(child.obj.to_dict(), owner.reconciler)  # and not restored from a backup
         ]
         self._delete_or_raise(late, stored, "its owner has been deleted")
+
+    def _to_finalize(self, children: Sequence[Stored]) -> list[Stored]:
+        owner = self._owner.latest
+        return retention.to_finalize(owner, children, has_opted_out=self._engine.has_opted_out(owner.obj))
 
     def _children(self, applied: Collection[Outcome]) -> dict[ChildId, Stored]:
         cached = {child.id: child for child in self._engine.kinds.stored(self._owner.latest)}

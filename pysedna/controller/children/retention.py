@@ -138,17 +138,23 @@ def _is_taken(error: Exception | None) -> bool:
     return isinstance(error, ApiError) and not error.retriable and bool(_TAKEN.search(error.message))
 
 
-def to_finalize(owner: Owner, children: Sequence[Stored]) -> list[Stored]:
+def to_finalize(owner: Owner, children: Sequence[Stored], *, has_opted_out: bool = False) -> list[Stored]:
     """Return the children that must be deleted before `owner` is gone. The garbage collector deletes the others.
 
     These are the children outside its namespace. If there are any, or if a child is a CRD, the workloads and custom
     objects are included, so that they are deleted in the right order.
+
+    :param has_opted_out: the owner had opted out before we saw its deletion. Outside its namespace, only the children
+        that the opt-out would have pruned are deleted then
     """
     ours = [child for child in children if is_deletable(child.obj, owner)]
     occupied = {child.obj.namespace for child in ours if child.retention is Retention.KEEP}
     to_delete = [each for each in ours if each.retention is not Retention.KEEP and not _is_namespace(each.id, occupied)]
     referenced = [child for child in to_delete if owner.is_referenced_by(child.obj)]
     far = [child for child in to_delete if not owner.can_be_referenced(child.obj.namespace)]
+    if has_opted_out:
+        pruned = {child.id for child in prunable(owner, children, ())[0]}
+        far = [child for child in far if child.id in pruned]
     if not far and not any(child.id[:2] == CRD for child in ours):
         return []
     defined = {defined_kind(child.obj) for child in ours if child.id[:2] == CRD}

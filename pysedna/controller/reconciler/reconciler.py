@@ -79,7 +79,7 @@ class ObjectReconciler:
         self._cache.informer.add_index(self._paused_index, lambda obj: [_PAUSED] if is_paused(obj) else [])
         kinds = OwnedKinds(spec.name, spec.owns, self._cache, adopt=bool(spec.adopt), cache_of=cache_of)
         fields = status.REPORTED_FIELDS if spec.reports_status else ()
-        engine = Engine(spec.name, spec.adopt, kinds, OwnVersions(queue.add))
+        engine = Engine(spec.name, spec.adopt, kinds, OwnVersions(queue.add), spec.has_opted_out)
         verdicts.selects[spec.name] = self._cache.selects
         self.shared = Shared(spec, engine, ReportedFields(spec.name, fields), verdicts)
         self._records: dict[ObjectKey, Record] = {}
@@ -137,7 +137,7 @@ class ObjectReconciler:
             return Finalization(owner, children, session).run(self._events.deletions.get(obj.uid))
         # Do this after an error too: the request that removes the finalizer may have timed out but succeeded.
         finally:
-            if children.pruner.has_pruned_all or (record.unanswered and children.pruner.policy == "Cascade"):
+            if children.pruner.has_pruned_all or (record.unanswered and children.pruner.may_delete_outside):
                 with self._lock:
                     self._awaiting[obj.key] = obj
 

@@ -80,6 +80,13 @@ class ReconcilerSpec:
         expect(isinstance(result, bool), "the result of manages", "True or False", result)
         return result
 
+    def has_opted_out(self, obj: Object) -> bool:
+        """Whether `manages` rejects `obj`. A failure of `manages` is no opt-out."""
+        try:
+            return not self.is_managed(obj)
+        except Exception:  # noqa: BLE001 - user code, which must not block the deletion of the object
+            return False
+
     def is_finalizing(self, obj: Object) -> bool:
         """Whether `obj` waits for our cleanup, because it is being deleted or has opted out."""
         is_deleted = obj.deletion_timestamp is not None

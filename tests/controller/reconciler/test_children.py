@@ -39,7 +39,7 @@ def snapshot(client: FakeClient, owner: Object) -> ChildSet:
 
         kinds = OwnedKinds("test", [Owns(MAP)], cache_of(Watch(MAP, own_key)), adopt=False, cache_of=cache_of)
         factory.wait_for_sync(timeout=TIMEOUT)
-    engine = Engine("test", False, kinds, OwnVersions(lambda key: None))
+    engine = Engine("test", False, kinds, OwnVersions(lambda key: None), has_opted_out=lambda obj: False)
     return ChildSet(OwnerHandle(owner, engine, Attempt(client)), Memory(owner.uid, FakeClock()))
 
 

@@ -102,6 +102,49 @@ def test_an_opt_out_while_the_operator_is_down_is_finalized_after_its_start(
     assert app.get() is None if "delete" in steps else not app.get().finalizers
 
 
+@pytest.mark.parametrize("cascade", [False, True], ids=["the operator was down", "the deletion was seen"])
+def test_a_deletion_after_an_opt_out_prunes_but_keeps_data_outside_the_namespace(
+    app: App, caplog: pytest.LogCaptureFixture, cascade: bool
+) -> None:
+    reconcile = naming([child(NAMESPACE, "data"), child(ROLE)])
+    app.edit(APP, OPT_IN)
+    app.reconcile(reconcile, NAMESPACE, ROLE, manages=has_label)
+    app.edit(APP, OPT_OUT)
+    app.client.resource(APP).delete(app.key)
+    app.reconcile(reconcile, NAMESPACE, ROLE, manages=has_label, cascade=cascade)
+    assert (app.get(), [*app.client.resource(ROLE).list()]) == (None, [])
+    assert app.client.resource(NAMESPACE).get("data").deletion_timestamp is None
+    assert "ChildrenKept" not in caplog.text
+
+
+@pytest.mark.parametrize("has_ended", [False, True], ids=["the orphan finalizer", "a child without its reference"])
+def test_an_opt_out_prunes_nothing_if_there_is_a_sign_of_orphaning(app: App, options: Json, has_ended: bool) -> None:
+    reconcile = naming([child(MAP), child(ROLE)])
+    app.edit(APP, OPT_IN)
+    app.reconcile(reconcile, MAP, ROLE, **options)
+    app.edit(APP, OPT_OUT)
+    app.client.resource(APP).delete(app.key, propagation="Orphan")
+    if has_ended:
+        app.edit(MAP, {"metadata": {"ownerReferences": None}})
+        app.edit(APP, {"metadata": {"finalizers": ["pysedna.io/backup"]}})
+    app.reconcile(reconcile, MAP, ROLE, **options)
+    assert app.get(MAP)
+    assert [*app.client.resource(ROLE).list()]
+
+
+def test_an_opt_out_is_no_proof_of_a_cascade_for_another_reconciler(app: App, options: Json) -> None:
+    def reconcile_both() -> None:
+        app.reconcile(naming([child(ROLE, "backup")]), ROLE, **options)
+        app.reconcile(naming([child(ROLE, "main")]), ROLE, name="main")
+
+    app.edit(APP, OPT_IN)
+    reconcile_both()
+    app.edit(APP, OPT_OUT)
+    app.client.resource(APP).delete(app.key)
+    reconcile_both()
+    assert [role.name for role in app.client.resource(ROLE).list()] == ["main"]
+
+
 def test_an_object_that_has_opted_out_is_forgotten(programs: Programs, app: App) -> None:
     forgotten: list[ObjectKey] = []
     app.edit(APP, OPT_IN)
