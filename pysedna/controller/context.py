@@ -233,6 +233,9 @@ class Context:
         `apply_children`; it is then not created again if it has been deleted meanwhile. Changes to it are written.
         In ``finalize``, they do not include the children that ``--cascade=orphan`` keeps.
 
+        Without ``adopt``, the children of an earlier operator are not cached. To find them, this call blocks for a list
+        request in the first reconciles of an object, until a reconcile has written all desired children.
+
         :param kind: a model class or (api_version, kind), from the ``owns`` of `Manager.reconciler`
         :raises ValueError: the kind is not among them
         :raises ControllerError: the controller was not added with `Manager.reconciler`

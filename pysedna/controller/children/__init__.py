@@ -10,6 +10,8 @@ One reconcile goes through these steps, which `child_set` drives:
    `replacement` says whether the child may be replaced. `failures` collects the writes that fail.
 4. After the reconcile function, `retention` selects the children that are no longer desired, and `pruner` deletes them.
 
+Children that an earlier operator has left may be in no cache. `handed_over` finds them for `Context.children`.
+
 Jobs, Secrets and StatefulSets add rules of their own to these steps, see `kinds`. Every write of the owner goes through
 the handle in `owner`.
 

@@ -14,6 +14,7 @@ from pysedna.controller.children import marks, plan, retention
 from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.desired import Address, Desired, addresses, desired, references
 from pysedna.controller.children.failures import WriteFailures
+from pysedna.controller.children.handed_over import find_handed_over
 from pysedna.controller.children.kinds import SPECIAL_KINDS, rules_for
 from pysedna.controller.children.kinds.rules import KindRules, Postponed
 from pysedna.controller.children.marks import ChildId, Relation
@@ -61,9 +62,9 @@ class ChildSet:
 
     def current(self, kind: tuple[str, str]) -> list[Object]:
         """See `Context.children`."""
-        stored = [
-            child for child in self._engine.kinds.stored(self.owner.latest, kind) if not self.pruner.is_orphaned(child)
-        ]
+        cached = self._engine.kinds.stored(self.owner.latest, kind)
+        found = {child.id: child for child in (*cached, *find_handed_over(self._client, kind))}
+        stored = [child for child in found.values() if not self.pruner.is_orphaned(child)]
         children = [child.obj for child in stored if marks.relation(child.obj, self.owner.latest) in marks.LISTED]
         self._hand_out(children)
         self._listed.setdefault((kind[0].rpartition("/")[0], kind[1]), set()).update(child.uid for child in children)
@@ -89,6 +90,8 @@ class ChildSet:
         given = self._serialize(stages)
         outcomes = self._apply_all(given)
         self._has_failed, self.is_complete = failed_before, prune and not failed_before
+        if self.is_complete and not any(each.error or each.waiting for each in self.outcomes.values()):
+            self._client.memory.has_applied_all = True
         for rules, of_kind in self._record_keepers():
             rules.after_apply(of_kind, is_complete=self.is_complete)
         self._hand_out([outcome.stored for outcome in outcomes if outcome.stored is not None])

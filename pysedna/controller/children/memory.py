@@ -25,6 +25,10 @@ class Memory:
         """For each child, the state for which `KindRules.follow_up` has finished. This only saves requests."""
         self.waiting_since: dict[ChildId, float] = {}
         """For each child whose rules poll for something, the clock time at which they began."""
+        self.has_applied_all: bool | None = False
+        """Whether a reconcile has ever written all desired children; None if that is not known. See `handed_over`."""
+        self.searched_in_vain: set[tuple[str, str]] = set()
+        """The kinds of which the server has no child that an earlier operator has left. This only saves requests."""
         self.unanswered: dict[ChildId, tuple[str, str]] = {}
         """The children outside its namespace whose creation has failed but may still be applied, with their kinds."""
 

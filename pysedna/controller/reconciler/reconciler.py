@@ -117,7 +117,7 @@ class ObjectReconciler:
             if self.spec.forget is not None:
                 self.spec.forget(key)
             return None
-        record = self._records.get(key) or self._records.setdefault(key, Record(obj, self._clock))
+        record = self._records.get(key) or self._records.setdefault(key, self._new_record(obj))
         is_finalizing = self.spec.is_finalizing(obj)
         if is_finalizing and self.shared.engine.kinds.is_loading():
             return _LOADING  # we could miss some children
@@ -156,8 +156,11 @@ class ObjectReconciler:
             return None
         if with_status is not None:
             obj = Object.from_dict(obj.to_dict() | {"status": with_status})
-        owner, children, session = self._begin(obj, Record(obj, self._clock), attempt)
+        owner, children, session = self._begin(obj, self._new_record(obj), attempt)
         return Reconciliation(owner, children, session), children
+
+    def _new_record(self, obj: Object) -> Record:
+        return Record(obj, self._clock, reports_status=self.spec.reports_status)
 
     def _begin(self, obj: Object, record: Record, attempt: Attempt) -> tuple[OwnerHandle, ChildSet, StatusSession]:
         owner = OwnerHandle(obj, self.shared.engine, attempt)
@@ -200,5 +203,5 @@ class ObjectReconciler:
             if owner is not None and current is not None and owner.deletion_timestamp is None:
                 del self._awaiting[key]  # it has opted in again, or its cleanup is about to be repeated
         if owner is not None and (current is None or current.uid != owner.uid):
-            children = ChildSet(OwnerHandle(owner, self.shared.engine, attempt), Record(owner, self._clock))
+            children = ChildSet(OwnerHandle(owner, self.shared.engine, attempt), self._new_record(owner))
             children.pruner.delete_late_children()

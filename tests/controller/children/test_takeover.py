@@ -13,9 +13,10 @@ from typing import Any
 import pytest
 
 from informers import NotFoundError, Object, ObjectKey
-from pysedna.controller import ALL_NAMESPACES, Context, Manager, OwnershipConflict, Owns
+from pysedna.controller import ALL_NAMESPACES, Context, Manager, OwnershipConflict, Owns, Result
 from pysedna.testing import FakeClient, reconcile_once
 from tests.controller.children.apps import reconcile_beside_controllers
+from tests.controller.children.program import Programs
 from tests.controller.children.programs import APP, GROUP, Json, definition
 from tests.support.cluster import Cluster
 from tests.support.managers import RunManager
@@ -229,6 +230,77 @@ def test_the_children_of_kopf_are_adopted_with_their_generated_names(site: Site)
     site.run(reconcile, owns=[DEPLOYMENT, MAP], adopt=True)
     assert variables_of(site.get(DEPLOYMENT, web.name)) == ["U"]
     assert [site.has(MAP, each.name) for each in (obsolete, unrelated, shared)] == [False, True, True]
+
+
+def controlled_by(app: Object) -> Json:
+    return {
+        "ownerReferences": [{"apiVersion": APP[0], "kind": "App", "name": app.name, "uid": app.uid, "controller": True}]
+    }
+
+
+@pytest.mark.parametrize("passes_back", [False, True])
+def test_handed_over_children_are_listed_without_adopt_also_after_an_interrupted_takeover(
+    site: Site, passes_back: bool
+) -> None:
+    other = site.create(child(APP, {"name": "other"}))
+    for name in ("1", "2"):
+        site.create(child(MAP, {"name": name} | controlled_by(site.get(APP)), data={"key": name}), "kopf")
+    site.create(child(MAP, {"name": "foreign"} | controlled_by(other)))
+    site.create(child(MAP, {"name": "unrelated"}))
+    listed: list[list[str]] = []
+
+    def reconcile(app: Json, context: Context) -> None:
+        found = context.children(MAP)
+        listed.append([each["data"]["key"] for each in found])
+        children = [each if passes_back else child(MAP, {"name": each.name}, data=each["data"]) for each in found]
+        is_first = len(listed) == 1
+        context.apply_children(children[:1] if is_first else children, prune=not is_first)
+
+    for _ in range(3):
+        site.run(reconcile, owns=[MAP])
+    assert listed == [["1", "2"]] * 3
+
+
+def test_a_cluster_scoped_owner_finds_its_handed_over_children() -> None:
+    node, role = ("v1", "Node"), ("rbac.authorization.k8s.io/v1", "ClusterRole")
+    client = FakeClient(child(node))
+    uid = client.resource(node).get("a").uid
+    metadata = {"ownerReferences": [{"apiVersion": "v1", "kind": "Node", "name": "a", "uid": uid, "controller": True}]}
+    client.resource(role).create(child(role, metadata))
+    client.resource(MAP).create(child(MAP, metadata | {"namespace": "default"}))
+    listed: list[str] = []
+
+    def reconcile(node: Json, context: Context) -> None:
+        listed.extend(str(each.key) for kind in (role, MAP) for each in context.children(kind))
+
+    reconcile_once(lambda manager: manager.reconciler(node, reconcile, owns=[role, MAP]), client, "a")
+    assert listed == ["a", "default/a"]
+
+
+@pytest.mark.parametrize(
+    ("children", "report_status"), [([], True), ([child(MAP)], False)], ids=["Ready shows it", "a child shows it"]
+)
+def test_the_search_for_handed_over_children_ends_with_the_first_complete_reconcile(
+    children: list[Json], report_status: bool
+) -> None:
+    client = FakeClient(child(APP, {"namespace": "default"}), kinds=[definition("App")])
+    client.resource(MAP).create(
+        child(MAP, {"name": "old", "namespace": "default"} | controlled_by(client.stored(*APP)[0]))
+    )
+    listed: list[bool] = []
+
+    def reconcile(app: Json, context: Context) -> Result:
+        listed.append("old" in [each.name for each in context.children(MAP)])
+        context.apply_children(children)
+        return Result(requeue_after=60)
+
+    for _ in range(2):
+        with Programs(client) as programs:
+            programs.start(APP, reconcile, owns=[MAP], report_status=report_status)
+            programs.settle()
+            programs.settle(60)
+    assert listed[0]
+    assert listed[1:] == [False] * max(3, len(listed) - 1)
 
 
 @pytest.mark.parametrize("reconciled_between", [False, True])

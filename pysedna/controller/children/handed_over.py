@@ -1,0 +1,63 @@
+"""Finds the children that an earlier operator has left with a controller reference to the owner.
+
+Such a child lacks our label until a reconcile has written it, so without `adopt` it is in no cache. If
+`Context.children` did not list it, a function that looks for generated names would create the child a second time. So
+we ask the server, but only until a reconcile has written all desired children of the owner.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from informers import Object
+from pysedna.controller.children import marks
+from pysedna.controller.children.client import ChildClient
+from pysedna.controller.children.marks import Relation
+from pysedna.controller.children.retention import Stored
+from pysedna.controller.loop.caches import get_live
+
+
+def find_handed_over(client: ChildClient, kind: tuple[str, str]) -> list[Stored]:
+    """Return the children of one kind that have been handed over to the owner and are not cached."""
+    engine, memory = client.owner.engine, client.memory
+    if engine.adopt or kind in memory.searched_in_vain or _has_applied_all(client):
+        return []
+    found = [Stored(child, engine.kinds[kind].owns) for child in _search(client, kind)]
+    if not found:
+        memory.searched_in_vain.add(kind)
+    return found
+
+
+def _has_applied_all(client: ChildClient) -> bool:
+    owner, memory = client.owner.latest, client.memory
+    if memory.has_applied_all is None:
+        # The owner's status does not tell, so a child that we have written is the only sign of an earlier reconcile.
+        stored = client.owner.engine.kinds.stored(owner)
+        memory.has_applied_all = any(marks.relation(child.obj, owner) is Relation.OWN for child in stored)
+    return memory.has_applied_all
+
+
+def _search(client: ChildClient, kind: tuple[str, str]) -> Iterator[Object]:
+    """List only metadata, so that the content of unrelated Secrets is never loaded."""
+    owner, resource = client.owner.latest, client.resource(kind)
+    owns, cache = client.owner.engine.kinds[kind]
+    if cache.is_absent():
+        return
+    labels = ",".join(filter(None, [f"!{marks.CONTROLLER}", str(owns.labels or "")]))
+    for namespace in _namespaces(client, kind):
+        for listed in resource.iterate(
+            namespace=namespace or None, label_selector=labels, field_selector=cache.options.fields, metadata_only=True
+        ):
+            child = get_live(resource, listed.key) if owner.is_referenced_by(listed) else None
+            if child is not None and marks.relation(child, owner) is Relation.HANDED_OVER:
+                yield child
+
+
+def _namespaces(client: ChildClient, kind: tuple[str, str]) -> list[str]:
+    """Return the watched namespaces in which a child can refer to the owner. "" stands for the whole cluster."""
+    owner, cache = client.owner.obj, client.owner.engine.kinds[kind].cache
+    if not client.resource(kind).info().namespaced:
+        return [] if owner.namespace else [""]
+    if owner.namespace:
+        return [owner.namespace] if cache.covers(owner.key) else []
+    return [*filter(cache.informer.has_synced, cache.informer.namespaces)] if cache.informer.namespaces else [""]
