@@ -167,15 +167,16 @@ def test_an_operator_that_is_killed_during_a_rollout_finishes_it(node: Node) -> 
 
 
 def test_a_deleted_shop_is_restored_as_the_guide_says(node: Node) -> None:
-    node.host(documented("howto/back-up-and-restore.md", "> children.json"))
+    guide = "howto/back-up-and-restore.md"
+    node.host(documented(guide, "> claims.json") + documented(guide, '"Retain"'))
     node.host("kubectl delete --namespace shop shop/books")
     until(lambda: not node.pods("shop"), "all pods are gone")
     for kept in ("secret/books", "persistentvolumeclaim/data-books-db-0"):
         assert "deletionTimestamp" not in get(node, kept)["metadata"]
 
     node.host("kubectl delete namespace shop; kubectl create namespace shop")  # now only the volume is left
-    node.host("""kubectl patch persistentvolume/books --patch '{"spec": {"claimRef": {"uid": null}}}'""")
-    node.host(documented("howto/back-up-and-restore.md", "clean="))
+    node.wait("persistentvolume/books --for jsonpath={.status.phase}=Released")
+    node.host(documented(guide, '"claimRef"') + documented(guide, "clean="))
     wait_for_ready(node, "True")
     assert_rows_are_intact(node)
 
