@@ -111,11 +111,8 @@ class Judge:
         """Whether the operator had a reason not to know that the deletion of this App cascades."""
         if (deleted := self.user.deletions.get(owner)) is None:
             return False
-        is_foreground = "foregroundDeletion" in deleted.finalizers  # the children beside the App go first
-        is_tampered = owner in self.user.tampered  # a child without its owner reference looks orphaned
-        if self.deployment.has_seen(deleted.resource_version):
-            return is_foreground and is_tampered  # all that is left suggests a second request, which has orphaned them
-        return is_foreground or is_tampered or not self.witness.had_referring_secret(deleted)
+        # A child without its owner reference looks as if a second request had orphaned it.
+        return owner in self.user.tampered or not self.deployment.has_seen(deleted.resource_version)
 
     def _has_warned(self, child: Object) -> bool:
         """Whether the log and an event name `child` as kept. A process that is killed may lose its last events."""

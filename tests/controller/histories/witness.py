@@ -42,15 +42,6 @@ class Witness:
         jobs = (versions[-1] for versions in self._lives("Job"))
         return any((job.name, _image(job)) == (name, image) and condition(job, "Complete") for job in jobs)
 
-    def had_referring_secret(self, deleted: Object) -> bool:
-        """Whether a Secret with an owner reference to this App is older than the App's deletion."""
-        return any(
-            owner_uid(secret) == deleted.uid and secret.owner_references
-            for versions in self._lives("Secret")
-            for secret in versions
-            if secret.metadata["creationTimestamp"] < deleted.metadata["deletionTimestamp"]
-        )
-
     def lost_data(self, user: User, network: Network) -> Iterator[str]:
         """A Secret never changes, and is deleted only with an App whose deletion cascades."""
         for versions in self._lives("Secret"):
