@@ -37,6 +37,8 @@ class Network:
         """The uids of the objects that a replica has deleted."""
         self.created_late: dict[str, str] = {}
         """The uids of the objects that were created after a replica had given up the request, with its name."""
+        self.changed_late: set[tuple[str, str]] = set()
+        """The uid and version of each object that a write has changed after a replica had given up the request."""
         self.unanswered_far: set[str] = set()
         """The replicas that were left without an answer to a write in the far namespace."""
 
@@ -116,5 +118,7 @@ class Network:
                 self.deleted.add(subject["uid"])
             elif is_late and response.code == HTTPStatus.CREATED:
                 self.created_late[subject["uid"]] = replica
+            elif is_late:
+                self.changed_late.add((subject["uid"], subject["resourceVersion"]))
         body = request.body.decode() if request.target[0] == "apps" else ""
         self._world.log(replica, f"{what} -> {response.code} {details} {body}".rstrip())

@@ -99,6 +99,8 @@ class Judge:
             return True
         if CONTROLLER_LABEL not in child.labels or child.uid in user.unreferenced:
             return True
+        if self._was_taken_back_too_late(child):
+            return True
         # Only the process that sent a creation knows that it may still land after the owner is gone.
         creator = self.deployment.network.created_late.get(child.uid)
         if any(replica.name == creator for replica in self.deployment.ended):
@@ -106,6 +108,15 @@ class Judge:
         if child.uid not in self.kept and self._is_in_doubt(owner) and self._has_warned(child):
             self.kept.add(child.uid)
         return child.uid in self.kept
+
+    def _was_taken_back_too_late(self, child: Object) -> bool:
+        """Whether a write that had timed out gave a restored child to an App whose deletion had begun by then.
+
+        The operator may have finalized the App while the child was not yet its own, and never deletes such a child.
+        """
+        deleted, network = self.user.deletions.get(owner_uid(child)), self.deployment.network
+        is_late = child.uid in self.user.restored and (child.uid, child.resource_version) in network.changed_late
+        return is_late and deleted is not None and int(child.resource_version) > int(deleted.resource_version)
 
     def _is_in_doubt(self, owner: str) -> bool:
         """Whether the operator had a reason not to know that the deletion of this App cascades."""
