@@ -1,15 +1,16 @@
 """Children outside the owner's namespace are deleted only with proof, and `finalize` prunes like `reconcile`."""
 
 from collections.abc import Iterator
+from contextlib import nullcontext
 from typing import Any
 
 import pytest
 
-from informers import Event, EventType, Object, Reason, RequestTimeout
-from pysedna.controller import Cancelled, Context, Owns, Result
+from informers import Client, Event, EventType, Object, Reason, RequestTimeout
+from pysedna.controller import Cancelled, Context, Manager, Owns, Result
 from pysedna.controller.children import propagation
 from pysedna.controller.children.marks import CONTROLLER, PROPAGATION, Owner
-from pysedna.testing import FakeClient
+from pysedna.testing import FakeClient, assert_converges
 from tests.controller.children.apps import APP, JOB, MAP, App, Json, child, condition, definition, job, naming
 from tests.controller.children.program import Programs
 
@@ -124,6 +125,28 @@ def test_a_second_request_that_orphans_is_recognized_although_the_caches_lag(app
     app.edit(MAP, {"metadata": {"ownerReferences": None}})
     programs.settle()
     assert (app.get(), len(programs.client.stored(*ROLE))) == (None, 1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_child", [True, False], ids=["kept with a warning", "leaked"])
+def test_assert_converges_accepts_only_the_leftovers_that_the_operator_has_warned_of(is_child: bool) -> None:
+    def reconcile(obj: Json, context: Context) -> None:
+        context.apply_children([child(MAP), child(ROLE)])
+        if not is_child:
+            role = {"metadata": {"name": "extra", "labels": {"owner": obj["metadata"]["uid"]}}}
+            context.client.resource(ROLE).apply(role, field_manager="test")
+
+    def setup(manager: Manager) -> None:
+        manager.reconciler(APP, reconcile, owns=[MAP, ROLE])
+
+    def create(client: Client) -> None:
+        App(client)
+
+    def delete(client: Client) -> None:
+        client.resource(APP).delete("default/a")
+
+    with nullcontext() if is_child else pytest.raises(AssertionError, match=r"after deletion:\n\+ ClusterRole/extra"):
+        assert_converges(setup, [create, delete], kinds=[definition()])
 
 
 def test_the_evidence_outlasts_a_restart(app: App, programs: Programs) -> None:
