@@ -112,7 +112,7 @@ class Cluster(RuleBasedStateMachine):
         self.origins: dict[str, Origin] = {}  # by uid
         self.endings: dict[str, str] = {}  # how each App was deleted, by uid
         self.excused: set[str] = set()  # Apps whose edited children have passed to another one
-        self.doubtful: set[str] = set()  # Apps whose deletion a process has not seen, and whose children do not tell
+        self.doubtful: set[str] = set()  # Apps whose deletion a process has not seen, and which have no record of a cascade
         self.saved: list[tuple[Json, Origin | None]] = []
         self.restoring: list[Callable[[], None]] = []
         self.actor: Program | str = "user"
@@ -424,8 +424,7 @@ class Cluster(RuleBasedStateMachine):
         if program.name in self.processes:
             self.processes[program.name].close()
         for app in filter(is_deleted, self.objects.values()):
-            children = [child for child in self.objects.values() if self.is_child(child, app)]
-            if not any(owners_of(child) for child in children if self.origins[uid_of(child)].program == program.name):
+            if app["metadata"].get("annotations", {}).get("pysedna.io/deletion") != f"Cascade {uid_of(app)}":
                 self.doubtful.add(uid_of(app))
         scenario, connection = replace(self.scenario, setup=program.setup), Connection(self.world.server, self.write)
         self.programs[program.name] = program
