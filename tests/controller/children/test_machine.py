@@ -494,8 +494,8 @@ def test_children_that_were_orphaned_are_not_taken_back_from_a_stale_cache() -> 
         ("children.fields._inheritable", lambda fields: {}, "token"),
         ("children.marks._is_mark", lambda name: False, "marks in its pod template"),
         ("manager.manager.default_name", lambda kind, manager: "shop", "was deleted|finalizer|no rest"),
-        ("operator.status_writer.rebase", lambda base, ours, theirs: ours, "status of another writer"),
-        ("operator.status_writer._CHECKED_WRITES", -1, "lost its status|is not done"),
+        ("reconciler.status_writer.rebase", lambda base, ours, theirs: ours, "status of another writer"),
+        ("reconciler.status_writer._CHECKED_WRITES", -1, "lost its status|is not done"),
     ],
 )
 def test_the_machine_finds_a_planted_fault(
