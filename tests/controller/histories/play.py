@@ -6,29 +6,22 @@ state is right and the operator is idle, and only a wrong one uses up its patien
 
 from __future__ import annotations
 
-import logging
-import multiprocessing
-import os
 import random
 import time
-import traceback
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ProcessPoolExecutor, as_completed
-from contextlib import ExitStack, closing, contextmanager
-from dataclasses import dataclass
-from multiprocessing.queues import SimpleQueue
+from contextlib import ExitStack, closing
+from functools import partial
 
-from informers import Client, InformersError, ObjectKey
-from leaderelection import ElectionError
+from informers import Client, ObjectKey
 from pysedna import crd
-from pysedna.controller import ControllerError
 from pysedna.testing import ControlPlane
 from tests.controller.histories.apps import Operator, custom_kinds
 from tests.controller.histories.faults import Network
 from tests.controller.histories.judge import Judge
 from tests.controller.histories.memory import holders
 from tests.controller.histories.replicas import DEPLOYMENTS
-from tests.controller.histories.scenario import Scenario, draw
+from tests.controller.histories.runs import Ending, play_in_processes, worker_number
+from tests.controller.histories.scenario import draw
 from tests.controller.histories.user import User
 from tests.controller.histories.witness import Witness
 from tests.controller.histories.world import World
@@ -40,23 +33,6 @@ CONTROLLERS = ("garbage-collector-controller", "ttl-after-finished-controller")
 _STEPS = 50
 _MEAN_PAUSE = 0.12  # seconds between two steps
 _AWAITING = "ObjectReconciler._awaiting"  # keeps an App for 300 s if the creation of a far child may still land
-_GROUP = "HISTORIES_GROUP"  # the variable with the API group of a worker process
-
-
-@dataclass(frozen=True, slots=True)
-class Ending:
-    """How a history has ended. It is right if there are no `problems`."""
-
-    scenario: Scenario
-    problems: Sequence[str]
-    log: Sequence[str]
-    operations: int
-    faults: int
-    restarts: int
-    kept_children: int
-
-    def report(self) -> str:
-        return "\n".join([str(self.scenario), "", *self.problems, "", *self.log, ""])
 
 
 class History:
@@ -72,18 +48,15 @@ class History:
     def play(self) -> Ending:
         world, user, network = self._world, self._user, self._network
         kept: set[str] = set()
-        try:
-            with ExitStack() as stack:
-                stack.enter_context(_logging_to(world))
-                world.create_namespaces()
-                stack.callback(user.sweep)
-                witness = stack.enter_context(closing(Witness(world)))
-                stack.callback(self._deployment.close)
-                self._play(Judge(world, self._operator, self._deployment, user, witness, kept))
-        except Exception:  # noqa: BLE001 - reported with the seed and the log
-            world.report(f"the test has failed: {traceback.format_exc()}")
-        counts = user.operations, network.faults, len(self._deployment.ended), len(kept)
-        return Ending(self._scenario, world.problems, world.lines, *counts)
+        with world.recording(), ExitStack() as stack:
+            world.create_namespaces()
+            stack.callback(user.sweep)
+            witness = stack.enter_context(closing(Witness(world)))
+            stack.callback(self._deployment.close)
+            self._play(Judge(world, self._operator, self._deployment, user, witness, kept))
+        counts = {"operations": user.operations, "faults": network.faults, "restarts": len(self._deployment.ended)}
+        counts |= {"kept": len(kept), "doubts": bool(kept)}
+        return Ending(self._scenario.seed, self._scenario, world.problems, world.lines, counts)
 
     def _play(self, judge: Judge) -> None:
         user, network = self._user, self._network
@@ -161,57 +134,20 @@ class History:
         return [f"remembered: a deleted object in {holder}" for holder in sorted(found)]
 
 
-class _LogHandler(logging.Handler):
-    """Copies the library's log to that of a history. An exception that no fault explains makes the history wrong."""
-
-    def __init__(self, world: World) -> None:
-        super().__init__()
-        self._world = world
-
-    def emit(self, record: logging.LogRecord) -> None:
-        self._world.log(record.levelname, record.getMessage())
-        if record.levelno == logging.WARNING:
-            self._world.warnings.append(record.getMessage())
-        error = record.exc_info[1] if record.exc_info else None
-        if error is not None and not isinstance(error, InformersError | ControllerError | ElectionError):
-            self._world.report(f"unexpected exception: {''.join(traceback.format_exception(error))}")
-
-
-@contextmanager
-def _logging_to(world: World) -> Iterator[None]:
-    logging.getLogger("pysedna").setLevel(logging.INFO)
-    logging.getLogger("informers.record").setLevel(logging.INFO)
-    logging.root.addHandler(handler := _LogHandler(world))
-    try:
-        yield
-    finally:
-        logging.root.removeHandler(handler)
-
-
 def play_seeds(
     plane: ControlPlane, seeds: Sequence[int], *, side_by_side: int, patience: float = TIMEOUT
 ) -> Iterator[Ending]:
-    """Yield the endings as they come. Each worker process plays one history at a time, so that logs do not mix."""
-    groups = [f"worker{number}.example.com" for number in range(min(side_by_side, len(seeds)))]
-    plane.install_crds([crd(kind) for group in groups for kind in custom_kinds(group)])
+    """Yield the endings as they come. Each worker process has its own API group."""
+    workers = min(side_by_side, len(seeds))
+    plane.install_crds([crd(kind) for number in range(workers) for kind in custom_kinds(_group(number))])
     plane.restart_controllers()  # the garbage collector would take up to 30 s to notice the kinds
-    context = multiprocessing.get_context("spawn")
-    free_groups = context.SimpleQueue()
-    for group in groups:
-        free_groups.put(group)
-    pool = ProcessPoolExecutor(len(groups), context, initializer=_take_group, initargs=(free_groups,))
-    try:
-        for future in as_completed(pool.submit(_play_seed, seed, plane.kubeconfig, patience) for seed in seeds):
-            yield future.result()
-    finally:
-        pool.shutdown(cancel_futures=True)
-        free_groups.close()
+    return play_in_processes(partial(_play_seed, plane.kubeconfig, patience), seeds, workers)
 
 
-def _take_group(free_groups: SimpleQueue[str]) -> None:
-    os.environ[_GROUP] = free_groups.get()
+def _group(worker: int) -> str:
+    return f"worker{worker}.example.com"
 
 
-def _play_seed(seed: int, kubeconfig: str, patience: float) -> Ending:
+def _play_seed(kubeconfig: str, patience: float, seed: int) -> Ending:
     with Client.from_kubeconfig(kubeconfig) as client:
-        return History(World(draw(seed), client, os.environ[_GROUP]), kubeconfig, patience).play()
+        return History(World(draw(seed), client, _group(worker_number())), kubeconfig, patience).play()

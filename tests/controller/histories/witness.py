@@ -5,12 +5,12 @@ The operator replaces a lost Secret, and a Job that has run twice looks like one
 
 from __future__ import annotations
 
-import threading
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
 from informers import Object
 from tests.controller.histories.faults import Network
 from tests.controller.histories.user import User
+from tests.controller.histories.watches import Watches
 from tests.controller.histories.world import JOB, SECRET, World, condition, describe, owner_uid
 
 
@@ -21,21 +21,11 @@ class Witness:
         self._world = world
         self._versions: dict[str, list[Object]] = {}  # by uid, in the order of creation
         self._deleted: set[str] = set()
-        self._streams = [
-            world.client.resource(kind).watch(
-                label_selector=world.selector, resource_version="0", allow_bookmarks=False
-            )
-            for kind in (SECRET, JOB)
-            if kind in world.child_kinds
-        ]
-        self._threads = [threading.Thread(target=self._record, args=(each,), name="witness") for each in self._streams]
-        for thread in self._threads:
-            thread.start()
+        kinds = [kind for kind in (SECRET, JOB) if kind in world.child_kinds]
+        self._watches = Watches(world.client, kinds, world.selector, self._record)
 
     def close(self) -> None:
-        for stream, thread in zip(self._streams, self._threads, strict=True):
-            stream.close()
-            thread.join()
+        self._watches.close()
 
     def has_completed(self, name: str, image: str) -> bool:
         """Whether a Job with this name and image has completed."""
@@ -74,14 +64,12 @@ class Witness:
     def _lives(self, kind: str) -> list[list[Object]]:
         return [versions for versions in self._versions.copy().values() if versions and versions[0].kind == kind]
 
-    def _record(self, stream: Iterable) -> None:
-        for event in stream:
-            obj = event.object
-            state = f"of {owner_uid(obj)[:8] or 'no App'}, {len(obj.owner_references)} owner reference(s)"
-            self._world.log("witness", f"{event.type} {describe(obj)} {state}")
-            self._versions.setdefault(obj.uid, []).append(obj)
-            if event.type == "DELETED":
-                self._deleted.add(obj.uid)
+    def _record(self, event_type: str, obj: Object) -> None:
+        state = f"of {owner_uid(obj)[:8] or 'no App'}, {len(obj.owner_references)} owner reference(s)"
+        self._world.log("witness", f"{event_type} {describe(obj)} {state}")
+        self._versions.setdefault(obj.uid, []).append(obj)
+        if event_type == "DELETED":
+            self._deleted.add(obj.uid)
 
 
 def _image(job: Object) -> str:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import secrets
-import time
 from collections.abc import Sequence
 
 from informers import Client, NotFoundError, Object
 from informers.objects.views import Json
+from tests.controller.histories.journal import Journal
 from tests.controller.histories.scenario import Scenario
 
 Kind = tuple[str, str]
@@ -16,7 +16,7 @@ CONFIG_MAP, SECRET, JOB = ("v1", "ConfigMap"), ("v1", "Secret"), ("batch/v1", "J
 CONTROLLER_LABEL = "pysedna.io/controller"
 
 
-class World:
+class World(Journal):
     """Two namespaces, and the custom kinds App and Part. Apps are in `near`; their children may also be in `far`.
 
     :param client: reaches the API server without faults
@@ -24,6 +24,7 @@ class World:
     """
 
     def __init__(self, scenario: Scenario, client: Client, group: str) -> None:
+        super().__init__()
         self.scenario, self.client, self.group = scenario, client, group
         self.name = f"history-{scenario.seed}-{secrets.token_hex(2)}"
         self.near, self.far = self.name, f"{self.name}-far"
@@ -31,18 +32,6 @@ class World:
         self.part = (f"{group}/v1", "Part")
         self.child_kinds = [CONFIG_MAP, SECRET, self.part, *[JOB] * scenario.has_job]
         self.apps = client.resource(f"{group}/v1", "App")
-        self.lines: list[str] = []
-        self.warnings: list[str] = []
-        self.problems: list[str] = []
-        self._start = time.monotonic()
-
-    def log(self, actor: str, text: str) -> None:
-        self.lines.append(f"{time.monotonic() - self._start:7.3f} {actor:10} {text}")
-
-    def report(self, problem: str) -> None:
-        """Record something that makes this history wrong, however it goes on."""
-        self.log("WRONG", problem)
-        self.problems.append(problem)
 
     def manifest(self, kind: Kind, name: str, *, far: bool = False, **content: object) -> Json:
         """Return an object with the label that `selector` selects."""
