@@ -66,11 +66,12 @@ test-properties: $(INSTALLED)  ## run all property tests with a new seed, or rep
 	echo "To repeat this run: make test-properties SEED=$$seed" $(call SHOW,JOBS_EXAMPLES CHILDREN_EXAMPLES PYTEST_ARGS); \
 	exit $$status
 
-soak: $(CONTROL_PLANE)  ## run the property tests with new seeds, then Sedna kinds, reconcilers and elections under faults (as root; SOAK_ARGS=1-1000)
+soak: $(CONTROL_PLANE)  ## run the property tests with new seeds, then Sedna kinds, reconcilers, StatefulSets and elections under faults (as root; SOAK_ARGS=1-1000)
 	@$(MAKE) --no-print-directory test-properties JOBS_EXAMPLES=50 CHILDREN_EXAMPLES=2000
 	$(PYTEST) -m "soak and not kube" $(PYTEST_ARGS)
 	ALL_FAULTS=1 $(PYTEST) tests/examples/test_convergence.py tests/sedna/jobs/test_convergence.py $(PYTEST_ARGS)
 	$(BIN)/python -m tests.controller.histories $(SOAK_ARGS)
+	$(BIN)/python -m tests.controller.stateful_set_histories $(SOAK_ARGS)
 	@$(BIN)/python -m tests.leaderelection.election_runs $(SOAK_ARGS)
 
 kube: $(INSTALLED)  ## install a real control plane and kubectl into the cache

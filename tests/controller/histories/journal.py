@@ -52,6 +52,8 @@ class _LogHandler(logging.Handler):
         self._journal = journal
 
     def emit(self, record: logging.LogRecord) -> None:
+        if record.threadName == "preview":  # the dry runs of a diff would look like real writes
+            return
         self._journal.log(record.levelname, record.getMessage())
         if record.levelno == logging.WARNING:
             self._journal.warnings.append(record.getMessage())
