@@ -40,14 +40,7 @@ from informers.cache.reflector_core import ReflectorConfig
 from informers.cache.sink import QueueSink
 from informers.cache.status import InformerMetricsProvider, InformerStatus
 from informers.cache.wait_for_sync import LOG_INTERVAL, ChangeSignal
-from informers.errors import (
-    FIFOClosed,
-    InformerInherited,
-    InformerStopped,
-    SyncError,
-    SyncTimeout,
-    Timeout,
-)
+from informers.errors import FIFOClosed, InformerInherited, InformerStopped, SyncError, SyncTimeout, Timeout
 from informers.key import KeyLike, ObjectKey, as_key
 from informers.list_watch import ListWatch
 from informers.objects.compression import Compression

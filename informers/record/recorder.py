@@ -22,14 +22,7 @@ from informers.errors import AlreadyExistsError, ForbiddenError, InformersError,
 from informers.key import ObjectKey
 from informers.objects.models import ObjectLike, as_mapping
 from informers.objects.timestamps import rfc3339
-from informers.record.correlator import (
-    MESSAGE_LIMIT,
-    Correlator,
-    EventRecord,
-    EventType,
-    Write,
-    involved_object,
-)
+from informers.record.correlator import MESSAGE_LIMIT, Correlator, EventRecord, EventType, Write, involved_object
 from informers.redaction import redact
 from informers.rest.client import Client
 from informers.support.arguments import checked

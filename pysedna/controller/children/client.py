@@ -5,12 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 
-from informers import (
-    ApiError,
-    Json,
-    Object,
-    Resource,
-)
+from informers import ApiError, Json, Object, Resource
 from pysedna.controller.children import plan
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.memory import Memory

@@ -14,14 +14,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from informers import (
-    Client,
-    ConflictError,
-    Json,
-    NotFoundError,
-    Object,
-    Resource,
-)
+from informers import Client, ConflictError, Json, NotFoundError, Object, Resource
 from pysedna.controller.children.engine import Engine
 from pysedna.controller.children.marks import Owner
 from pysedna.controller.errors import Cancelled

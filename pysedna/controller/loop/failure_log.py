@@ -8,10 +8,7 @@ import traceback
 
 from cachetools import FIFOCache, TTLCache
 
-from informers import (
-    InformersError,
-    ObjectKey,
-)
+from informers import InformersError, ObjectKey
 from informers.redaction import redact
 from informers.support import describe_exception
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError

@@ -18,13 +18,7 @@ from functools import partial
 
 from cachetools import TTLCache
 
-from informers import (
-    Client,
-    InformerStopped,
-    ObjectKey,
-    SharedInformer,
-    Timeout,
-)
+from informers import Client, InformerStopped, ObjectKey, SharedInformer, Timeout
 from informers.cache import on_unsynced_read
 from informers.record import EventRecorder
 from informers.redaction import redact_record

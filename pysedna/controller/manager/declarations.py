@@ -10,14 +10,10 @@ import threading
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, TypeVar, overload
 
-from informers import (
-    Kind,
-)
+from informers import Kind
 from informers.objects import Namespaces, as_namespace, as_namespaces
 from informers.support import checked
-from pysedna.controller.errors import (
-    DuplicateName,
-)
+from pysedna.controller.errors import DuplicateName
 from pysedna.controller.rbac.declarations import Permit, declared_permit
 from pysedna.controller.rbac.permission import Permission, without_redundant
 from pysedna.controller.rbac.resources import Definition, Resources

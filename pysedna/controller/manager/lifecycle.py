@@ -15,11 +15,7 @@ from functools import partial
 from queue import Empty, SimpleQueue
 from typing import Any
 
-from informers import (
-    Client,
-    SharedInformer,
-    SharedInformerFactory,
-)
+from informers import Client, SharedInformer, SharedInformerFactory
 from informers.cache import by_reason
 from informers.metrics import PrometheusEventMetrics
 from informers.record import EventBroadcaster

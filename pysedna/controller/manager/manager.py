@@ -13,16 +13,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Annotated, Any, TypedDict, TypeVar, Unpack, overload
 
-from informers import (
-    Client,
-    Event,
-    Kind,
-    Object,
-    ObjectKey,
-    ReflectorConfig,
-    SharedInformerFactory,
-    kind_of,
-)
+from informers import Client, Event, Kind, Object, ObjectKey, ReflectorConfig, SharedInformerFactory, kind_of
 from informers.metrics import PrometheusInformerMetrics
 from informers.objects import Namespaces, as_key
 from informers.record import EventRecord, EventRecorder
@@ -31,10 +22,7 @@ from leaderelection import NotLeading
 from pysedna.controller.children.marks import Adopt
 from pysedna.controller.children.owned import check_owns
 from pysedna.controller.context import Context
-from pysedna.controller.errors import (
-    DuplicateName,
-    ManagerStopped,
-)
+from pysedna.controller.errors import DuplicateName, ManagerStopped
 from pysedna.controller.function import KeyReconciler, Reconcile, ReconcileResult, reconcile_function
 from pysedna.controller.loop.controller import Controller
 from pysedna.controller.loop.metrics import CollectorRegistry, ControllerMetrics

@@ -6,14 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import lru_cache
 
-from informers import (
-    Client,
-    Kind,
-    Object,
-    SharedInformer,
-    SharedInformerFactory,
-    kind_of,
-)
+from informers import Client, Kind, Object, SharedInformer, SharedInformerFactory, kind_of
 from informers.objects import Namespaces
 from pysedna.controller.loop.caches import Cache
 from pysedna.controller.loop.predicates import owners

@@ -5,10 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 
-from informers import (
-    ConflictError,
-    InformersError,
-)
+from informers import ConflictError, InformersError
 from informers.support import describe_exception
 from leaderelection import NotLeading
 from pysedna.controller.children.child_set import ChildSet
@@ -19,10 +16,7 @@ from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.reconciler import status
 from pysedna.controller.reconciler.status import Verdict
 from pysedna.controller.reconciler.status_session import StatusSession
-from pysedna.controller.reconciler.status_writer import (
-    Change,
-    is_temporary,
-)
+from pysedna.controller.reconciler.status_writer import Change, is_temporary
 from pysedna.controller.reconciler.subject import UndecodableObject
 
 

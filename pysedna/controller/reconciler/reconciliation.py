@@ -2,12 +2,7 @@
 
 from __future__ import annotations
 
-from informers import (
-    AlreadyExistsError,
-    ConflictError,
-    ForbiddenError,
-    Json,
-)
+from informers import AlreadyExistsError, ConflictError, ForbiddenError, Json
 from pysedna.controller.children import causes
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.marks import ChildId

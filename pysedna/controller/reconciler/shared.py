@@ -6,9 +6,7 @@ from dataclasses import dataclass, field
 
 from pysedna.controller.children.engine import Engine
 from pysedna.controller.reconciler.spec import ReconcilerSpec
-from pysedna.controller.reconciler.status_writer import (
-    ReportedFields,
-)
+from pysedna.controller.reconciler.status_writer import ReportedFields
 from pysedna.controller.reconciler.verdicts import Verdicts
 
 

@@ -11,12 +11,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
-from informers import (
-    Client,
-    Json,
-    Object,
-    RequestError,
-)
+from informers import Client, Json, Object, RequestError
 from informers.objects import rfc3339
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.marks import ChildId
