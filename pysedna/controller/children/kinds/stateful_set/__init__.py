@@ -30,7 +30,7 @@ from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.replacement import Replacement
-from pysedna.controller.errors import ControllerError, TemporaryError
+from pysedna.controller.errors import TemporaryError
 from pysedna.controller.loop.caches import get_live
 from pysedna.controller.loop.watches import Owns
 
