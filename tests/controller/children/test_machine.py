@@ -112,9 +112,7 @@ class Cluster(RuleBasedStateMachine):
         self.origins: dict[str, Origin] = {}  # by uid
         self.endings: dict[str, str] = {}  # how each App was deleted, by uid
         self.excused: set[str] = set()  # Apps whose edited children have passed to another one
-        self.doubtful: set[str] = (
-            set()
-        )  # Apps whose deletion a process has not seen, and which have no record of a cascade
+        self.doubtful: set[str] = set()  # Apps that were being deleted at a start, without a record of a cascade
         self.saved: list[tuple[Json, Origin | None]] = []
         self.restoring: list[Callable[[], None]] = []
         self.actor: Program | str = "user"
