@@ -60,6 +60,13 @@ class ChildSet:
         self._earlier_failures = 0  # how many of those are from earlier calls of `apply`
         self._has_final_call = self._has_failed = self._has_waiting_stage = False
 
+    def before_function(self) -> None:
+        """Note which generations of the children the function can see, see `KindRules.needs_current_view`."""
+        for kind in self._engine.kinds:
+            if rules_for(kind.group, kind.kind).needs_current_view:
+                stored = self._engine.kinds.stored(self.owner.latest, kind)
+                self._writer.seen |= {(child.obj.uid, child.obj.generation) for child in stored}
+
     def current(self, kind: tuple[str, str]) -> list[Object]:
         """See `Context.children`."""
         cached = self._engine.kinds.stored(self.owner.latest, kind)

@@ -69,6 +69,9 @@ class OwnedKinds:
         for owned in self._kinds.values():
             owned.cache.informer.add_index(self._index, _index_values)
 
+    def __iter__(self) -> Iterator[GroupVersionKind]:
+        return iter(self._kinds)
+
     def __getitem__(self, kind: tuple[str, str]) -> OwnedKind:
         try:
             return self._kinds[GroupVersionKind(*kind)]

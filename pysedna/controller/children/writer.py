@@ -22,7 +22,7 @@ from informers import (
 from pysedna.controller.children import fights, marks, plan
 from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.desired import Desired
-from pysedna.controller.children.kinds.rules import KindRules
+from pysedna.controller.children.kinds.rules import KindRules, Postponed
 from pysedna.controller.children.marks import ChildId, Relation
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.result import Outcome
@@ -30,6 +30,7 @@ from pysedna.controller.errors import Cancelled, OwnershipConflict, TemporaryErr
 from pysedna.controller.loop.caches import get_live
 
 _WRITES = 8  # for one child, including those that meet a conflict
+_SEEN_SECONDS = 1.0  # until the next reconcile, in case a predicate drops the event of a child that has changed
 
 
 class ChildWriter:
@@ -37,6 +38,8 @@ class ChildWriter:
 
     def __init__(self, client: ChildClient) -> None:
         self._client, self._owner, self._memory, self._engine = client, client.owner, client.memory, client.owner.engine
+        self.seen: set[tuple[str, int]] = set()
+        """The uid and generation of the children whose rules have `needs_current_view`, before the function ran."""
 
     def converge(self, desired: Desired, outcome: Outcome, rules: KindRules) -> None:
         """Write a child until it is as desired. `outcome` has its state as far as it is known, and is updated."""
@@ -95,6 +98,8 @@ class ChildWriter:
         """Send `write` or, if it is refused, what clears the way for it. Return which one it was, and the child."""
         if write.takes and stored is not None:
             self._check_takeover(stored, write.takes)
+        if stored is not None and write.method == "apply" and rules.needs_current_view:
+            self._check_seen(stored)
         if stored is None:
             write = rules.before_creation(desired, write)
         try:
@@ -130,6 +135,14 @@ class ChildWriter:
         if remedy.method == "delete":
             rules.before_deletion(desired, stored)
         return remedy, self._client.send(desired.kind, desired.id, remedy)
+
+    def _check_seen(self, stored: Object) -> None:
+        """Postpone the child if it has appeared or changed since the function was called."""
+        if (stored.uid, stored.generation) in self.seen or self._owner.attempt.dry_run:
+            return
+        if self._engine.kinds[stored.api_version, stored.kind].cache.selects(stored):  # otherwise no call would see it
+            self._owner.delays.append(_SEEN_SECONDS)
+            raise Postponed("it has changed during the reconcile, so the next reconcile applies its manifest")
 
     def _check_takeover(self, child: Object, relation: Relation) -> None:
         """Raise unless the owner may take `child`, judging by the server.

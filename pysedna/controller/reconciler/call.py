@@ -17,6 +17,7 @@ def call_function(function: Function, children: ChildSet, session: StatusSession
     """Call `function`, wait for its coroutine if it is async, and check what it has done."""
     owner, attempt = children.owner, children.owner.attempt
     subject = session.copy_for_function()
+    children.before_function()
     reconciling = Reconciling(children, session.save, session.update)
     result: object = function(subject.model, ReconcileContext(attempt, reconciling))
     if inspect.isawaitable(result):

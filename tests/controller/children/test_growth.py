@@ -131,3 +131,29 @@ def test_a_replacement_waits_until_the_controller_has_observed_the_stateful_set(
     app.apply([database(serviceName="db")], replace=True)
     assert "its controller has not seen its latest spec" in condition(app.get())["message"]
     assert app.get(STATEFUL_SET).deletion_timestamp is None
+
+
+@pytest.mark.parametrize("event", ["scaled", "restored"])
+def test_a_manifest_is_not_applied_to_a_stateful_set_that_has_changed_since_the_function_began(event: str) -> None:
+    app, calls = App(FakeClient(kinds=[definition()])), []
+    app.apply([database(replicas=3)])
+    saved, sets = app.get(STATEFUL_SET).to_dict(), app.client.resource(STATEFUL_SET)
+    if event == "restored":
+        sets.delete(app.key)
+
+    def reconcile(obj: Json, context: Any) -> None:
+        existing = context.children(STATEFUL_SET)
+        if not calls and event == "scaled":
+            app.edit(STATEFUL_SET, {"spec": {"replicas": 5}})
+        elif not calls:
+            metadata = {name: saved["metadata"][name] for name in ("name", "namespace", "labels", "annotations")}
+            sets.create(saved | {"metadata": metadata})
+        calls.append(None)
+        context.apply_children(
+            [database(replicas=existing[0]["spec"]["replicas"] if existing else 1, minReadySeconds=1)]
+        )
+
+    for _ in range(2):
+        app.reconcile(reconcile, STATEFUL_SET)
+        assert app.get(STATEFUL_SET)["spec"]["replicas"] == (5 if event == "scaled" else 3)
+    assert app.get(STATEFUL_SET)["spec"]["minReadySeconds"] == 1

@@ -10,7 +10,7 @@ from tests.controller.stateful_set_histories.play import play_seeds
 
 pytestmark = [pytest.mark.kube, pytest.mark.slow]
 
-SEEDS = (1, 5, 10, 18)  # together they have every choice of a scenario
+SEEDS = (1, 5, 9, 10, 18)  # together they have every choice of a scenario
 
 
 def test_claims_are_deleted_only_on_request_and_pods_restart_only_as_announced() -> None:

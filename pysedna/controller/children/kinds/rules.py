@@ -27,6 +27,12 @@ class KindRules:
 
     confidential_field: ClassVar[str] = ""
     """A top-level map whose values must not be hashed, because a digest would let readers guess them."""
+    needs_current_view: ClassVar[bool] = False
+    """Whether a manifest may be applied only to the generation that the child had when the function was called.
+
+    A function may copy fields from the stored child, such as the replicas. If the child changes meanwhile, the manifest
+    would undo that change. For most kinds, that does little harm.
+    """
     record_prefix: ClassVar[str] = ""
     """If the kind keeps a record in an annotation of the owner: its name, without the name of the reconciler."""
 

@@ -42,6 +42,8 @@ _FIRST_POLL, _LONGEST_POLL = 1.0, 30.0  # seconds
 class StatefulSetRules(KindRules):
     """See the description of this package."""
 
+    needs_current_view = True  # outdated replicas would delete pods, and perhaps their claims
+
     def __init__(self, client: ChildClient) -> None:
         super().__init__(client)
         self._memory, self._manager, self._dry_run = (
