@@ -349,3 +349,15 @@ def test_fewer_replicas_than_pods_are_applied_once_the_function_has_seen_the_sta
     for expected in (2, 1):
         db.step(manifest(replicas=1))
         assert db.get(STATEFUL_SET)["spec"]["replicas"] == expected
+
+
+def test_a_status_that_the_controller_has_carried_over_from_the_predecessor_is_corrected(plane: ControlPlane) -> None:
+    db, new = Database(plane), manifest(**PARALLEL)
+    db.stop_in_the_gap(new)
+    db.roll_out(new)
+    db.edit(STATEFUL_SET, {"status": {"observedGeneration": 7}}, subresource="status")
+    db.stop_in_the_gap(manifest())
+    db.roll_out(manifest())
+    db.edit(STATEFUL_SET, {"status": {"observedGeneration": 7}}, subresource="status")
+    db.roll_out(manifest())
+    assert db.uids(CLAIM) == db.claims

@@ -113,8 +113,8 @@ class ReconcilerSpec:
                 yield for_selected(child.kind, child, ["delete"])
             if self.reports_status and kind_of(child.kind) in causes.WORKLOADS:
                 yield from (Permit(kind, ["list"], child.namespaces) for kind in (causes.POD, causes.EVENT))
-            for kind, verbs in _rules(child).other_requests(child).items():
-                yield Permit(kind, verbs, child.namespaces)
+            for kind, verbs, subresource in _rules(child).other_requests(child):
+                yield Permit(kind, verbs, child.namespaces, subresource)
 
     def _is_noted(self, child: Owns, resources: Resources) -> bool:
         """Whether such a child may give its owner a finalizer, or the record of completed Jobs."""

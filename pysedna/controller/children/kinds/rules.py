@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from typing import ClassVar
+from typing import ClassVar, NamedTuple
 
-from informers import GroupVersionKind, Json, Object
+from informers import Json, Object
 from pysedna.controller.children import plan
 from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.desired import Desired
@@ -13,6 +13,14 @@ from pysedna.controller.children.plan import Write
 from pysedna.controller.children.replacement import Replacement, replacement
 from pysedna.controller.children.result import Outcome
 from pysedna.controller.loop.watches import Owns
+
+
+class OtherRequests(NamedTuple):
+    """Verbs that the rules of a kind use on other objects than their children, or on a subresource."""
+
+    kind: tuple[str, str]
+    verbs: Sequence[str]
+    subresource: str = ""
 
 
 class Postponed(Exception):
@@ -47,9 +55,9 @@ class KindRules:
         return False
 
     @staticmethod
-    def other_requests(owns: Owns) -> dict[GroupVersionKind, list[str]]:
-        """Return the verbs that children with these options need for other kinds in their namespace."""
-        return {}
+    def other_requests(owns: Owns) -> list[OtherRequests]:
+        """Return the further requests that children with these options need in their namespace."""
+        return []
 
     # One child
 

@@ -12,16 +12,17 @@ This module sends the requests. All state is in the cluster, and each step can b
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from itertools import count
 
-from informers import ApiError, GroupVersionKind, Json, LabelSelector, Object, ObjectKey
+from informers import ApiError, ConflictError, Json, LabelSelector, NotFoundError, Object, ObjectKey, kind_of
 from informers.kinds import POD
 from pysedna.controller.children import plan
 from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.desired import Desired
-from pysedna.controller.children.kinds.rules import KindRules, Postponed
+from pysedna.controller.children.kinds.rules import KindRules, OtherRequests, Postponed
 from pysedna.controller.children.kinds.stateful_set import claims, pods, succession
 from pysedna.controller.children.kinds.stateful_set.claims import CLAIM
 from pysedna.controller.children.kinds.stateful_set.succession import REVISION
@@ -54,11 +55,15 @@ class StatefulSetRules(KindRules):
         self._previewed: dict[ChildId, Json] = {}  # the predecessors, in a dry run
 
     @staticmethod
-    def other_requests(owns: Owns) -> dict[GroupVersionKind, list[str]]:
+    def other_requests(owns: Owns) -> list[OtherRequests]:
         """See `KindRules`."""
-        requests = {POD: ["list"], CLAIM: ["get", "patch"]} if owns.update else {POD: ["list"]}
+        requests = [OtherRequests(POD, ["list"])]
+        if owns.update:
+            requests.append(OtherRequests(CLAIM, ["get", "patch"]))
         if owns.replace:
-            requests |= {POD: ["get", "list", "patch", "delete"], REVISION: ["get", "create", "delete"]}
+            requests.append(OtherRequests(POD, ["get", "patch", "delete"]))
+            requests.append(OtherRequests(REVISION, ["get", "create", "delete"]))
+            requests.append(OtherRequests(kind_of(owns.kind), ["patch"], "status"))
         return requests
 
     def keep_stored_values(self, child: Desired, stored: Object) -> Desired:
@@ -123,6 +128,7 @@ class StatefulSetRules(KindRules):
         return succession.inheriting(creation, body | {"spec": body["spec"] | {"replicas": replicas}})
 
     def _wait_until_at_rest(self, child: Desired, stored: Object, new_spec: Json) -> None:
+        self._correct_status(stored)
         obstacle = succession.obstacle(child, stored, new_spec)
         if not obstacle and (write := succession.retain_claims(self._manager, stored)):
             self._client.send(child.kind, child.id, write)
@@ -130,6 +136,13 @@ class StatefulSetRules(KindRules):
         if obstacle:
             self._poll(child)
             raise Postponed(f"it has to be replaced, but {obstacle}")
+
+    def _correct_status(self, stored: Object) -> None:
+        """Make the controller write the status again, if the status is that of the predecessor."""
+        if succession.has_status_of_predecessor(stored) and not self._dry_run:
+            patch = {"metadata": plan.preconditions(stored), "status": {"observedGeneration": None}}
+            with suppress(ConflictError, NotFoundError):  # the event of that change causes another reconcile
+                self._client.resource((stored.api_version, stored.kind)).patch(stored.key, patch, subresource="status")
 
     def _detach_claims(self, stored: Object) -> None:
         """Remove the references through which claims would be deleted. The controller may not have reached them all."""
@@ -161,6 +174,8 @@ class StatefulSetRules(KindRules):
         has_work = child.owns.replace or (child.owns.update and "volumeClaimTemplates" in stored["spec"])
         if not has_work or stored.deletion_timestamp is not None or is_paused(stored):
             return False
+        if child.owns.replace and succession.has_status_of_predecessor(stored):
+            return True
         return self._memory.followed_up.get(child.id) != _state(child, stored)
 
     def follow_up(self, child: Desired, stored: Object) -> str:
@@ -180,6 +195,7 @@ class StatefulSetRules(KindRules):
     def _finish_replacement(self, child: Desired, stored: Object) -> str:
         """Clean up after a replacement that is complete or was called off. Return the pod that we still wait for."""
         spec, waiting = stored.to_dict()["spec"], ""
+        self._correct_status(stored)
         self._forget_predecessor(stored)
         self._client.change(stored, partial(succession.restore_policy, child))
         for pod in self._pods(stored.key, f"{HELD_FOR}={stored.name}"):

@@ -49,6 +49,15 @@ def obstacle(child: Desired, stored: Object, new_spec: Json) -> str:
     return ""
 
 
+def has_status_of_predecessor(stored: Object) -> bool:
+    """Whether `stored` claims to have observed a generation that it has not reached.
+
+    A slow controller retries its last write for the predecessor by name, so the write can land on the successor. The
+    controller never lowers observedGeneration by itself, so the successor would neither be ready nor at rest.
+    """
+    return bool(stored.get("status", {}).get("observedGeneration", 0) > stored.generation)
+
+
 def retain_claims(manager: str, stored: Object) -> Write | None:
     """Return the write that suspends ``whenDeleted: Delete``; None if `stored` does not have that policy.
 
