@@ -361,3 +361,11 @@ def test_a_status_that_the_controller_has_carried_over_from_the_predecessor_is_c
     db.edit(STATEFUL_SET, {"status": {"observedGeneration": 7}}, subresource="status")
     db.roll_out(manifest())
     assert db.uids(CLAIM) == db.claims
+
+
+def test_a_pod_that_was_orphaned_by_hand_is_not_adopted_under_its_old_dns_name(plane: ControlPlane) -> None:
+    db = Database(plane)
+    db.client.resource(STATEFUL_SET).delete(db.key, propagation="Orphan")
+    eventually(lambda: db.get(STATEFUL_SET) is None, "the StatefulSet is gone")
+    db.roll_out(manifest(serviceName="db"))
+    assert ({pod["spec"].get("subdomain") for pod in db.all(POD)}, db.uids(CLAIM)) == ({"db"}, db.claims)

@@ -117,6 +117,8 @@ class StatefulSetRules(KindRules):
         if (predecessor := self._predecessor(child)) is not None:
             body, replicas = succession.successor(body, predecessor, self._manager), predecessor["spec"]["replicas"]
         candidates = self._pods(child.id.key, LabelSelector.from_dict(desired_spec["selector"]))
+        for pod in candidates if child.owns.replace else ():
+            self._client.change(pod, partial(pods.hold_misfit, self._owner.latest, child.id.key.name, body["spec"]))
         if adopted := pods.replicas_to_adopt(child.id.key.name, body["spec"], candidates):
             replicas = max(replicas, adopted)
         if predecessor is None and replicas == desired_spec.get("replicas", 1):

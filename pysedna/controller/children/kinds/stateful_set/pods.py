@@ -54,9 +54,8 @@ def replicas_to_adopt(name: str, spec: Json, pods: Iterable[Object]) -> int:
     """Return the replicas that a new StatefulSet needs in order to keep all its ownerless pods among `pods`."""
     found = [0]
     for pod in pods:
-        prefix, _, ordinal = pod.name.rpartition("-")
-        if prefix == name and ordinal.isdecimal() and pod.controller is None and not pod.deletion_timestamp:
-            found.append(int(ordinal) + 1 - ordinals(spec).start)
+        if _is_adoptable(name, pod):
+            found.append(int(pod.name.rpartition("-")[2]) + 1 - ordinals(spec).start)
     return max(found)
 
 
@@ -64,11 +63,13 @@ def hold(owner: Owner, stateful_set: Object, pod: Object) -> Write | None:
     """Return the write that ties a pod to `owner` while its StatefulSet is replaced; None for another set's pod."""
     if pod.controller is None or pod.controller.uid != stateful_set.uid:
         return None
-    references = other_references(owner, pod)
-    if owner.can_be_referenced(pod.namespace):
-        references.append(owner_reference(owner.obj, controller=False, block_owner_deletion=False))
-    body = _holding(pod, references, stateful_set.name)
-    return Write("patch", body, "held", "its StatefulSet is about to be replaced")
+    return _hold(owner, stateful_set.name, pod)
+
+
+def hold_misfit(owner: Owner, name: str, spec: Json, pod: Object) -> Write | None:
+    """Return the write that holds an ownerless pod which a new StatefulSet would adopt, but could not repair."""
+    is_due = _is_adoptable(name, pod) and marks.HELD_FOR not in pod.labels and misfit(pod.to_dict(), spec)
+    return _hold(owner, name, pod) if is_due else None
 
 
 def let_go(owner: Owner, spec: Json, pod: Object) -> Write | None:
@@ -83,3 +84,16 @@ def let_go(owner: Owner, spec: Json, pod: Object) -> Write | None:
 
 def _holding(pod: Object, references: list[Json], name: str | None) -> Json:
     return {"metadata": {"labels": {marks.HELD_FOR: name}, "ownerReferences": references, **preconditions(pod)}}
+
+
+def _hold(owner: Owner, name: str, pod: Object) -> Write:
+    references = other_references(owner, pod)
+    if owner.can_be_referenced(pod.namespace):
+        references.append(owner_reference(owner.obj, controller=False, block_owner_deletion=False))
+    return Write("patch", _holding(pod, references, name), "held", "its StatefulSet is about to be created again")
+
+
+def _is_adoptable(name: str, pod: Object) -> bool:
+    """Whether a StatefulSet of this name adopts `pod`, provided that its selector matches."""
+    prefix, _, ordinal = pod.name.rpartition("-")
+    return prefix == name and ordinal.isdecimal() and pod.controller is None and not pod.deletion_timestamp
