@@ -191,7 +191,12 @@ def test_a_size_that_no_claim_has_got_can_be_taken_back(plane: ControlPlane) -> 
 def test_a_paused_claim_or_an_invalid_size_deletes_nothing(plane: ControlPlane) -> None:
     db = Database(plane)
     db.client.resource(CLAIM).patch(f"{db.namespace}/data-a-1", {"metadata": {"annotations": {PAUSED: "true"}}})
-    for size, message in (("2Gi", "is paused"), ("lots", "quantit"), ("", "quantit"), ("-1Gi", "shrink|than zero")):
+    for size, message in (
+        ("2Gi", "is paused"),
+        ("lots", "needs a size"),
+        ("", "needs a size"),
+        ("-1Gi", "needs a size"),
+    ):
         with pytest.raises((TemporaryError, ApiError), match=message):
             db.step(manifest(claim(size=size)))
         assert db.get(STATEFUL_SET).deletion_timestamp is None

@@ -157,3 +157,10 @@ def test_a_manifest_is_not_applied_to_a_stateful_set_that_has_changed_since_the_
         app.reconcile(reconcile, STATEFUL_SET)
         assert app.get(STATEFUL_SET)["spec"]["replicas"] == (5 if event == "scaled" else 3)
     assert app.get(STATEFUL_SET)["spec"]["minReadySeconds"] == 1
+
+
+@pytest.mark.parametrize("size", ["20GB", "", "-1Gi"])
+def test_a_size_that_is_no_quantity_is_named(db: Database, size: str) -> None:
+    db.resize(size)
+    assert f"the volume data needs a size such as 20Gi, not {size!r}" in db.message()
+    assert db.requests() == ["1Gi"]

@@ -66,6 +66,11 @@ class StatefulSetRules(KindRules):
             requests.append(OtherRequests(kind_of(owns.kind), ["patch"], "status"))
         return requests
 
+    def before_update(self, child: Desired, stored: Object) -> Desired:
+        """Reject a size that is invalid."""
+        claims.check_sizes(child)
+        return child
+
     def keep_stored_values(self, child: Desired, stored: Object) -> Desired:
         """Keep the sizes of the stored claim templates. `follow_up` enlarges the claims instead."""
         return claims.with_stored_sizes(child, stored)
@@ -110,6 +115,7 @@ class StatefulSetRules(KindRules):
         The function has not seen the StatefulSet, so the replicas in its manifest may be a guess. If the next
         reconcile still asks for fewer, the StatefulSet is scaled down then.
         """
+        claims.check_sizes(child)
         body, desired_spec = creation.body, creation.body.get("spec", {})
         if not desired_spec.get("selector"):
             return creation  # the server will reject it

@@ -29,11 +29,18 @@ def templates(spec: JsonView) -> dict[str, Json]:
     return {each.get("metadata", {}).get("name", ""): each for each in spec.get("volumeClaimTemplates", ())}
 
 
+def check_sizes(child: Desired) -> None:
+    """Raise TemporaryError for a size that is not a positive quantity. The server's error would not name the size."""
+    for name, template in templates(child.manifest.get("spec", {})).items():
+        if size(template) <= 0:
+            raise TemporaryError(f"{child.id}: the volume {name} needs a size such as 20Gi, not {storage(template)!r}")
+
+
 def with_stored_sizes(child: Desired, stored: Object) -> Desired:
     """Return `child` with the sizes that the claim templates of `stored` have, so that the server accepts it.
 
-    A size that is invalid is left for the server to reject. With ``replace=True``, so is a smaller size: the
-    replacement then corrects the template, provided that no claim is larger.
+    An invalid size is left as it is. With ``replace=True``, so is a smaller size: the replacement then corrects the
+    template, provided that no claim is larger.
     """
     spec, present = child.manifest.get("spec", {}), templates(stored["spec"])
 
