@@ -34,6 +34,7 @@ def database(*claims: Json, labels: Json | None = None, **spec: Any) -> Json:
         (database(), database(selector={"matchLabels": {"app": "b"}}), "pods replaced", "selector"),
         (database(), database(serviceName="db"), "pods replaced", "serviceName"),
         (database(), database(claim(), claim("logs")), "pods replaced", "the volume logs is new"),
+        (database(), database(claim("new")), "pods replaced", "no longer mount those of the volume data"),
         (job(), job("migrate:2"), "pods replaced", ""),
         (child(MAP), child(MAP), "recreated", ""),
         *[(each, each, "blocked", "data") for each in (child(CLAIM), child(("v1", "Namespace")), definition())],

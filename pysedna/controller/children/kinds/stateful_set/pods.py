@@ -23,11 +23,12 @@ def replacement(stored: Object, manifest: Json) -> Replacement:
     """Return what happens to the pods and claims if the StatefulSet `stored` is replaced by `manifest`."""
     old = stored.to_dict()["spec"]
     pod_spec = {"subdomain": old.get("serviceName"), "volumes": [{"name": name} for name in templates(old)]}
+    claims = "its claims are kept"
+    if dropped := templates(old).keys() - templates(manifest["spec"]).keys():
+        claims += f", but new pods no longer mount those of the volume {min(dropped)}"
     if obstacle := misfit({"metadata": old["template"]["metadata"], "spec": pod_spec}, manifest["spec"]):
-        return Replacement(
-            "pods replaced", f"its claims are kept, and its pods are replaced because {obstacle}", "Orphan"
-        )
-    return Replacement("pods adopted", "its claims are kept, and its pods are adopted", "Orphan")
+        return Replacement("pods replaced", f"{claims}, and its pods are replaced because {obstacle}", "Orphan")
+    return Replacement("pods adopted", f"{claims}, and its pods are adopted", "Orphan")
 
 
 def misfit(pod: Json, spec: Json) -> str:
