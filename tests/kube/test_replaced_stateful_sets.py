@@ -374,3 +374,39 @@ def test_a_pod_that_was_orphaned_by_hand_is_not_adopted_under_its_old_dns_name(p
     eventually(lambda: db.get(STATEFUL_SET) is None, "the StatefulSet is gone")
     db.roll_out(manifest(serviceName="db"))
     assert ({pod["spec"].get("subdomain") for pod in db.all(POD)}, db.uids(CLAIM)) == ({"db"}, db.claims)
+
+
+def test_the_successor_has_the_fields_that_the_function_copies_from_the_existing_child(plane: ControlPlane) -> None:
+    def reconcile(obj: Json, context: Context) -> None:
+        existing = [
+            each["spec"]["template"]["spec"]["containers"][0]["image"] for each in context.children(STATEFUL_SET)
+        ]
+        context.apply_children([with_image(manifest(**PARALLEL), existing[0] if existing else "guess:1")])
+
+    def is_replaced() -> bool:
+        db.reconcile(reconcile, Owns(STATEFUL_SET, replace=True))
+        return (stored := db.get(STATEFUL_SET)) is not None and stored.uid != old
+
+    old = (db := Database(plane)).get(STATEFUL_SET).uid
+    eventually(is_replaced, interval=0.1)
+    assert db.get(STATEFUL_SET)["spec"]["template"]["spec"]["containers"][0]["image"] == "web:1"
+
+
+@pytest.mark.parametrize(("replicas", "expected"), [(1, 1), (None, 2)])
+def test_a_replacement_that_moves_the_ordinals_adds_no_other_replica(
+    plane: ControlPlane, replicas: int | None, expected: int
+) -> None:
+    db = Database(plane)
+    db.step(manifest(replicas=None))
+    db.stop_in_the_gap(new := manifest(**PARALLEL, replicas=replicas, ordinals={"start": 1}))
+    db.step(new)
+    assert db.get(STATEFUL_SET)["spec"]["replicas"] == expected
+
+
+def test_a_template_that_is_edited_in_the_gap_is_held_by_the_partition(plane: ControlPlane) -> None:
+    db = Database(plane)
+    db.stop_in_the_gap(manifest(**PARALLEL, **partition(1)))
+    db.step(new := with_image(manifest(**PARALLEL, **partition(1)), "web:2"))
+    eventually(lambda: db.get(STATEFUL_SET)["status"].get("currentRevision"))
+    db.roll_out(new)
+    assert db.get(STATEFUL_SET)["status"]["currentRevision"] == db.get(POD, "a-0").labels["controller-revision-hash"]

@@ -26,7 +26,7 @@ from pysedna.controller.helpers.ownership import owner_reference
 
 # etcd is at revision 1 before its first write, so no object has this version. An apply that names it fails with a
 # conflict if the object exists, and creates it otherwise.
-_ONLY_IF_ABSENT = {"resourceVersion": "1"}
+ONLY_IF_ABSENT = {"resourceVersion": "1"}
 # The server has no error code for a change to an immutable field, so we have to match the message.
 _IMMUTABLE = re.compile(r"immutable|(?:may not|cannot) (?:be )?(?:change|update|add or remove)|Forbidden: updates to")
 _REMOVED_VERSION = re.compile(r"request to convert CR to an invalid group/version: ([\w./-]+)")
@@ -73,7 +73,7 @@ def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write |
             return None  # a stored child that was passed back has been deleted since, and is not created again
         if owner.is_deleted and "foregroundDeletion" in owner.obj.finalizers and _is_referenced(owner, desired, None):
             return None  # the garbage collector would delete it at once
-        return _apply(desired, body_of(owner, desired, None), _ONLY_IF_ABSENT, "created", MISSING)
+        return _apply(desired, body_of(owner, desired, None), ONLY_IF_ABSENT, "created", MISSING)
     relation = marks.relation(stored, owner)
     if relation is Relation.FOREIGN:
         raise OwnershipConflict(marks.explain_foreign_child(stored, owner))

@@ -31,7 +31,7 @@ from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.replacement import Replacement
-from pysedna.controller.errors import TemporaryError
+from pysedna.controller.errors import ControllerError, TemporaryError
 from pysedna.controller.loop.caches import get_live
 from pysedna.controller.loop.watches import Owns
 
@@ -52,7 +52,7 @@ class StatefulSetRules(KindRules):
             client.owner.engine.name,
             client.owner.attempt.dry_run,
         )
-        self._previewed: dict[ChildId, Json] = {}  # the predecessors, in a dry run
+        self._previewed: dict[ChildId, Json] = {}  # in a dry run, the successors
 
     @staticmethod
     def other_requests(owns: Owns) -> list[OtherRequests]:
@@ -80,7 +80,9 @@ class StatefulSetRules(KindRules):
         write = super().next_write(child, stored)
         if write is None or stored is None or write.takes or child.read or is_paused(stored):
             return write
-        return succession.disown(self._owner.latest, child, stored) or write
+        if disown := succession.disown(self._owner.latest, child, stored):
+            return replace(disown, last=not self._dry_run)  # a preview includes the next reconcile
+        return write
 
     # Replacing and creating
 
@@ -90,50 +92,71 @@ class StatefulSetRules(KindRules):
         return pods.replacement(stored, manifest)
 
     def before_deletion(self, child: Desired, stored: Object) -> None:
-        """Wait until `stored` is at rest. Then detach its claims, hold its pods, and save a copy for its successor."""
+        """Wait until `stored` is at rest. Then detach its claims, hold its pods, and save its successor."""
         self._memory.followed_up.pop(child.id, None)
         old = stored.to_dict()
-        new = succession.successor(plan.body_of(self._owner.latest, child, None), old, self._manager)
+        new = succession.successor(self._owner.latest, child, old)
         self._client.check_creatable(child.kind, new)
         for template, stored_template, _, claim in self._claims(child, stored):
             if claim is not None:
                 claims.check_not_shrunk(claim, template, stored_template, self._manager)
         if self._dry_run:  # a preview shows what will happen once the StatefulSet is at rest
-            self._previewed[child.id] = old
+            self._previewed[child.id] = new
         else:
             self._wait_until_at_rest(child, stored, new["spec"])
             self._detach_claims(stored)
             self._forget_predecessor(stored)
             revision = ChildId(REVISION.group, REVISION.kind, succession.revision_key(stored.key))
-            self._client.send(REVISION, revision, succession.saving(self._owner.latest, stored))
+            self._client.send(REVISION, revision, succession.saving(self._owner.latest, stored, new))
         for pod in self._pods(stored.key, LabelSelector.from_dict(old["spec"]["selector"])):
             self._client.change(pod, partial(pods.hold, self._owner.latest, stored))
 
     def before_creation(self, child: Desired, creation: Write) -> Write:
-        """Add what the predecessor has left, and enough replicas for the pods that the StatefulSet will adopt.
+        """Create the saved successor if there is one, and with enough replicas for the pods that it will adopt.
 
-        The function has not seen the StatefulSet, so the replicas in its manifest may be a guess. If the next
-        reconcile still asks for fewer, the StatefulSet is scaled down then.
+        The function has not seen the StatefulSet, so its manifest may be a guess. The next reconcile applies the
+        manifest again, and scales the StatefulSet down if the function still asks for that.
         """
         claims.check_sizes(child)
-        body, desired_spec = creation.body, creation.body.get("spec", {})
-        if not desired_spec.get("selector"):
+        if child.id in self._previewed:
+            return replace(creation, body=plan.with_version(self._previewed[child.id], plan.ONLY_IF_ABSENT))
+        body, name, has_moved = creation.body, child.id.key.name, False
+        if not body.get("spec", {}).get("selector"):
             return creation  # the server will reject it
-        replicas = desired_spec.get("replicas", 1)
-        if (predecessor := self._predecessor(child)) is not None:
-            body, replicas = succession.successor(body, predecessor, self._manager), predecessor["spec"]["replicas"]
-        candidates = self._pods(child.id.key, LabelSelector.from_dict(desired_spec["selector"]))
+        if saved := self._saved(child):
+            body = self._first_creatable(child, succession.choices(body, *saved))
+            has_moved = pods.ordinals(body["spec"]).start != pods.ordinals(saved[0]["spec"]).start
+        spec = body["spec"]
+        candidates = self._pods(child.id.key, LabelSelector.from_dict(spec["selector"]))
         for pod in candidates if child.owns.replace else ():
-            self._client.change(pod, partial(pods.hold_misfit, self._owner.latest, child.id.key.name, body["spec"]))
-        if adopted := pods.replicas_to_adopt(child.id.key.name, body["spec"], candidates):
-            replicas = max(replicas, adopted)
-        if predecessor is None and replicas == desired_spec.get("replicas", 1):
+            self._client.change(pod, partial(pods.hold_misfit, self._owner.latest, name, spec))
+        # If the user has moved the range of ordinals, more replicas would add pods that are in neither range.
+        replicas = max(spec.get("replicas", 1), 0 if has_moved else pods.replicas_to_adopt(name, spec, candidates))
+        if self._dry_run and "replicas" in spec:
+            return creation  # a preview shows the StatefulSet as it will be after the next reconcile
+        if not saved and replicas == spec.get("replicas", 1):
             return creation
-        if self._dry_run:  # a preview shows the StatefulSet as it will be after the next reconcile
-            return replace(
-                creation, body=body | {"spec": body["spec"] | {"replicas": desired_spec.get("replicas", replicas)}}
-            )
-        return succession.inheriting(creation, body | {"spec": body["spec"] | {"replicas": replicas}})
+        body = body | {"spec": spec | {"replicas": replicas}}
+        return replace(creation, body=body) if self._dry_run else succession.inheriting(creation, body)
+
+    def _saved(self, child: Desired) -> tuple[Json, Json] | None:
+        if not child.owns.replace:
+            return None
+        revision = get_live(self._client.resource(REVISION), succession.revision_key(child.id.key))
+        if (saved := succession.saved_in(revision, self._owner.latest)) and self._dry_run:
+            raise ControllerError(f"{child.id} is in the middle of a replacement")
+        return saved
+
+    def _first_creatable(self, child: Desired, choices: list[Json]) -> Json:
+        """Return the first choice that admission accepts. Its rules may have changed since the deletion."""
+        for body in choices[:-1]:
+            try:
+                self._client.check_creatable(child.kind, plan.with_version(body, {"resourceVersion": ""}))
+                return body
+            except ApiError as error:
+                if error.retriable:
+                    raise
+        return choices[-1]
 
     def _wait_until_at_rest(self, child: Desired, stored: Object, new_spec: Json) -> None:
         self._correct_status(stored)
@@ -160,12 +183,6 @@ class StatefulSetRules(KindRules):
                 if claim is not None:
                     pod = f"{stored.name}-{ordinal}" if ordinal in pods.ordinals(spec) else None
                     self._client.change(claim, partial(claims.release, stored, pod))
-
-    def _predecessor(self, child: Desired) -> Json | None:
-        if child.id in self._previewed or not child.owns.replace:
-            return self._previewed.get(child.id)
-        revision = get_live(self._client.resource(REVISION), succession.revision_key(child.id.key))
-        return succession.predecessor_in(revision, self._owner.latest)
 
     def _forget_predecessor(self, stored: Object) -> None:
         """Delete the saved copy, unless `stored` is from an outdated cache and has been deleted since."""

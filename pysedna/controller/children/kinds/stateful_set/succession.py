@@ -10,8 +10,10 @@ A replacement deletes the StatefulSet with the policy Orphan, and creates it aga
   and wait until the controller has observed that too.
 
 The successor gets what an update would have kept: the fields that others have set, such as the annotation of ``kubectl
-rollout restart``. Until the successor exists, a ControllerRevision holds a copy of the predecessor. An annotation of
-the owner would not do, because the owner's author could then put any field into the pods.
+rollout restart``. It is computed before the deletion, because afterwards the function sees no StatefulSet, and would
+have to guess every field that it copies from the child. Until the successor exists, a ControllerRevision holds it,
+together with the predecessor. An annotation of the owner would not do, because the owner's author could then put any
+field into the pods.
 """
 
 from __future__ import annotations
@@ -21,6 +23,7 @@ from dataclasses import replace
 from informers import GroupVersionKind, Json, Object, ObjectKey
 from pysedna.controller.children import changes, fields, marks, plan
 from pysedna.controller.children.desired import Desired
+from pysedna.controller.children.kinds.stateful_set.pods import replacement
 from pysedna.controller.children.marks import Owner
 from pysedna.controller.children.plan import Write
 from pysedna.controller.helpers.ownership import owner_reference
@@ -83,24 +86,40 @@ def revision_key(stateful_set: ObjectKey) -> ObjectKey:
     return ObjectKey(stateful_set.namespace, f"{stateful_set.name}.predecessor")
 
 
-def saving(owner: Owner, stored: Object) -> Write:
-    """Return the creation of the ControllerRevision that holds a copy of `stored`."""
+def saving(owner: Owner, stored: Object, new: Json) -> Write:
+    """Return the creation of the ControllerRevision that holds `stored` and its successor `new`."""
     key = revision_key(stored.key)
     metadata: Json = {"name": key.name, "namespace": key.namespace, "resourceVersion": ""}
     if owner.can_be_referenced(key.namespace):
         metadata["ownerReferences"] = [owner_reference(owner.obj, block_owner_deletion=False)]
-    body = {"metadata": metadata, "revision": stored.generation, "data": stored.to_dict() | {"status": None}}
+    data = {"predecessor": stored.to_dict() | {"status": None}, "successor": new}
+    body = {"metadata": metadata, "revision": stored.generation, "data": data}
     return Write("create", body, "created", "its StatefulSet is about to be replaced")
 
 
-def predecessor_in(revision: Object | None, owner: Owner) -> Json | None:
-    """Return the StatefulSet that `saving` has stored, unless that was the child of another owner."""
-    saved: Json = revision.to_dict().get("data", {}) if revision is not None else {}
-    return saved if saved.get("metadata", {}).get("annotations", {}).get(marks.OWNER) == str(owner.obj.key) else None
+def saved_in(revision: Object | None, owner: Owner) -> tuple[Json, Json] | None:
+    """Return the predecessor and the successor that `saving` has stored, unless they are those of another owner."""
+    data = revision.to_dict().get("data", {}) if revision is not None else {}
+    old, new = data.get("predecessor", {}), data.get("successor")
+    is_ours = old.get("metadata", {}).get("annotations", {}).get(marks.OWNER) == str(owner.obj.key)
+    return (old, new) if is_ours and new else None
 
 
-def successor(body: Json, predecessor: Json, manager: str) -> Json:
-    """Return `body` with all labels, annotations and fields of `predecessor` that an apply of `body` would keep."""
+def choices(body: Json, old: Json, new: Json) -> list[Json]:
+    """Return what may be created in place of the deleted StatefulSet `old`, the best choice first.
+
+    That is the saved successor `new`. The manifest `body` of this reconcile is applied afterwards. But if the user has
+    meanwhile undone a change that would replace the pods, the predecessor comes back instead.
+    """
+    was, would = (replacement(Object.from_dict(old), each).outcome for each in (new, body))
+    saved = [old] if (was, would) == ("pods replaced", "pods adopted") else [new, old]
+    return [*(_with_identity_of(body, each) for each in saved), body]
+
+
+def successor(owner: Owner, child: Desired, predecessor: Json) -> Json:
+    """Return `child` with all labels, annotations and fields of `predecessor` that an update would keep."""
+    body, manager = plan.body_of(owner, child, None), owner.reconciler
+    body["metadata"]["annotations"][marks.PARTS] = changes.record(child)
     ours, theirs = fields.applied(predecessor, manager) or {}, fields.of_others(predecessor, manager)
     metadata = {name: marks.without_marks(predecessor["metadata"]).get(name, {}) for name in ("labels", "annotations")}
     result: Json = fields.after_apply({"metadata": metadata, "spec": predecessor["spec"]}, body, ours, theirs)
@@ -109,7 +128,7 @@ def successor(body: Json, predecessor: Json, manager: str) -> Json:
         spec[_POLICY] = spec.get(_POLICY, {}) | {"whenDeleted": _when_deleted(desired, predecessor)}
     if desired.get("updateStrategy", {}).get("type") == "OnDelete":  # the default of rollingUpdate would be invalid
         spec["updateStrategy"] = desired["updateStrategy"]
-    return result | {"spec": spec}
+    return result | {"spec": spec | {"replicas": desired.get("replicas", predecessor["spec"]["replicas"])}}
 
 
 def inheriting(creation: Write, body: Json) -> Write:
@@ -129,6 +148,14 @@ def disown(owner: Owner, child: Desired, stored: Object) -> Write | None:
     entries = fields.restrict(stored.to_dict(), plan.body_of(owner, child, stored), owner.reconciler)
     metadata = {"managedFields": entries, "annotations": {marks.DIGEST: ""}, **plan.preconditions(stored)}
     return Write("patch", {"metadata": metadata}, "reassigned the fields of", "it has inherited some of them")
+
+
+def _with_identity_of(body: Json, saved: Json) -> Json:
+    """Return `saved` with the name and the owner of `body`. The owner may have been restored since, with a new uid."""
+    metadata, kept = body["metadata"], saved["metadata"]
+    labels = kept.get("labels", {}) | metadata["labels"]
+    annotations = kept["annotations"] | metadata["annotations"] | {marks.PARTS: kept["annotations"][marks.PARTS]}
+    return body | {"metadata": metadata | {"labels": labels, "annotations": annotations}, "spec": saved["spec"]}
 
 
 def _when_deleted(desired_spec: Json, stored: Json) -> str:
