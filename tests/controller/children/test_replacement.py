@@ -8,6 +8,7 @@ from informers import Object
 from pysedna.controller import TemporaryError
 from pysedna.controller.children.kinds import rules_for
 from pysedna.controller.children.kinds.stateful_set.claims import CLAIM
+from pysedna.controller.children.kinds.stateful_set.pods import misfit
 from pysedna.controller.children.marks import ChildId
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import MAP, STATEFUL_SET, App, Json, child, definition, job, workload
@@ -59,3 +60,9 @@ def test_the_error_about_a_stateful_set_says_what_a_replacement_keeps() -> None:
     app.apply([database()])
     with pytest.raises(TemporaryError, match=r"replace=True.*keeps its claims"):
         app.apply([database(serviceName="db")])
+
+
+def test_a_pod_does_not_fit_if_its_volume_of_the_same_name_is_no_claim() -> None:
+    metadata = {"name": "a-0", "labels": {"app": "a"}}
+    pod = {"metadata": metadata, "spec": {"volumes": [{"name": "data", "emptyDir": {}}]}}
+    assert misfit(pod, database()["spec"]) == "the volume data is new"

@@ -22,11 +22,14 @@ from pysedna.controller.helpers.ownership import owner_reference
 def replacement(stored: Object, manifest: Json) -> Replacement:
     """Return what happens to the pods and claims if the StatefulSet `stored` is replaced by `manifest`."""
     old = stored.to_dict()["spec"]
-    pod_spec = {"subdomain": old.get("serviceName"), "volumes": [{"name": name} for name in templates(old)]}
+    pod_spec = {
+        "subdomain": old.get("serviceName"),
+        "volumes": [{"name": name, "persistentVolumeClaim": {"claimName": f"{name}-"}} for name in templates(old)],
+    }
     claims = "its claims are kept"
     if dropped := templates(old).keys() - templates(manifest["spec"]).keys():
         claims += f", but new pods no longer mount those of the volume {min(dropped)}"
-    if obstacle := misfit({"metadata": old["template"]["metadata"], "spec": pod_spec}, manifest["spec"]):
+    if obstacle := misfit({"metadata": old["template"]["metadata"] | {"name": ""}, "spec": pod_spec}, manifest["spec"]):
         return Replacement("pods replaced", f"{claims}, and its pods are replaced because {obstacle}", "Orphan")
     return Replacement("pods adopted", f"{claims}, and its pods are adopted", "Orphan")
 
@@ -41,7 +44,12 @@ def misfit(pod: Json, spec: Json) -> str:
         return "the selector has changed"
     if (pod["spec"].get("subdomain") or "") != spec.get("serviceName", ""):
         return "serviceName has changed"
-    added = templates(spec).keys() - {volume["name"] for volume in pod["spec"].get("volumes", ())}
+    name = pod["metadata"].get("name", "")
+    mounted = {
+        (each["name"], each.get("persistentVolumeClaim", {}).get("claimName"))
+        for each in pod["spec"].get("volumes", ())
+    }
+    added = [volume for volume in templates(spec) if (volume, f"{volume}-{name}") not in mounted]
     return f"the volume {min(added)} is new" if added else ""
 
 
