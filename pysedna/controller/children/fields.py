@@ -76,9 +76,12 @@ def after_apply(stored: Any, manifest: Any, ours: Json, theirs: Json) -> Any:
                 )
         return result
     replaced = [part_of(stored, member) for member in known if member not in theirs or part_of(manifest, member)]
+    foreign = [part_of(stored, member) for member in theirs]
+    # An item without a manager has no known key. Most lists use the name.
     names = {item.get("name") for item in manifest if isinstance(item, dict)} - {None}
     for position, item in enumerate(stored):
-        if item not in replaced and item not in manifest and not (isinstance(item, dict) and item.get("name") in names):
+        is_desired = item in manifest or (item not in foreign and isinstance(item, dict) and item.get("name") in names)
+        if item not in replaced and not is_desired:
             result.insert(position, item)
     return result
 

@@ -98,3 +98,9 @@ def test_an_apply_older_than_the_creation_timestamp_does_not_count_as_the_creati
     obj = stored(entry("us", "a", time=applied))
     obj["metadata"]["creationTimestamp"] = "2026-01-02T00:00:00Z"
     assert fields.was_created_by(obj, "us") is expected
+
+
+def test_an_apply_keeps_the_item_of_another_manager_that_only_has_the_same_name() -> None:
+    our_mount, their_mount = ({"name": "data", "mountPath": path} for path in ("/data", "/backup"))
+    ours, theirs = ({f'k:{{"mountPath":"{path}"}}': {".": {}, "f:name": {}}} for path in ("/data", "/backup"))
+    assert fields.after_apply([our_mount, their_mount], [our_mount], ours, theirs) == [our_mount, their_mount]
