@@ -29,7 +29,8 @@ PAUSED = "pysedna.io/paused"  # set by users, see `pause`. It counts as a mark s
 SECRETS = "secrets.pysedna.io/"  # and the name of a reconciler: an annotation of the owner, see `kinds.secret`
 HELD_FOR = "pysedna.io/held-for"  # a label of a pod, see `kinds.stateful_set.pods`
 WHEN_DELETED = "pysedna.io/when-deleted"  # an annotation of a StatefulSet, see `kinds.stateful_set.succession`
-_MARKS = (CONTROLLER, OWNER, OWNER_UID, WRITTEN_FOR, DIGEST, PARTS, PROPAGATION, PAUSED, WHEN_DELETED)
+REQUESTED_SIZE = "pysedna.io/requested-size"  # an annotation of a claim, see `kinds.stateful_set.claims`
+_MARKS = (CONTROLLER, OWNER, OWNER_UID, WRITTEN_FOR, DIGEST, PARTS, PROPAGATION, PAUSED, WHEN_DELETED, REQUESTED_SIZE)
 _IN_MESSAGE = 5  # children
 
 

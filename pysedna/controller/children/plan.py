@@ -141,6 +141,8 @@ def after_rejection(
     elif desired.owns.replace:
         cause = "an immutable field has changed, so it is replaced"
         return deletion(stored, f"{cause}: {effect.message}" if effect.message else cause, effect.propagation)
+    elif effect.in_vain:
+        advice = f", because {effect.in_vain}"
     elif advice:
         advice = f", or use Owns({desired.id.kind}, replace=True), which {advice}"
     raise TemporaryError(f"an immutable field of {desired.id} would change: undo the change{advice}. {error}")

@@ -18,11 +18,13 @@ class Replacement(NamedTuple):
     :param outcome: "recreated" if it has no pods, and "blocked" if it is not replaced
     :param message: such as "its claims are kept, and its pods keep running"; empty for "recreated"
     :param propagation: the policy with which the old child is deleted
+    :param in_vain: why a replacement would not help, so that the error does not recommend ``replace=True``
     """
 
     outcome: Literal["recreated", "pods adopted", "pods replaced", "blocked"]
     message: str = ""
     propagation: Literal["Background", "Foreground", "Orphan"] = "Background"
+    in_vain: str = ""
 
 
 def replacement(stored: Object) -> Replacement:

@@ -19,7 +19,7 @@ from itertools import count
 
 from informers import ApiError, ConflictError, Json, LabelSelector, NotFoundError, Object, ObjectKey, kind_of
 from informers.kinds import POD
-from pysedna.controller.children import plan
+from pysedna.controller.children import changes, plan
 from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.kinds.rules import KindRules, OtherRequests, Postponed
@@ -66,6 +66,11 @@ class StatefulSetRules(KindRules):
             requests.append(OtherRequests(kind_of(owns.kind), ["patch"], "status"))
         return requests
 
+    @staticmethod
+    def normalize(manifest: Json) -> None:
+        """See `KindRules`."""
+        claims.normalize_sizes(manifest)
+
     def before_update(self, child: Desired, stored: Object) -> Desired:
         """Reject a size that is invalid."""
         claims.check_sizes(child)
@@ -97,9 +102,7 @@ class StatefulSetRules(KindRules):
         old = stored.to_dict()
         new = succession.successor(self._owner.latest, child, old)
         self._client.check_creatable(child.kind, new)
-        for template, stored_template, _, claim in self._claims(child, stored):
-            if claim is not None:
-                claims.check_not_shrunk(claim, template, stored_template, self._manager)
+        self._check_no_claim_is_larger(child, stored)
         if self._dry_run:  # a preview shows what will happen once the StatefulSet is at rest
             self._previewed[child.id] = new
         else:
@@ -157,6 +160,14 @@ class StatefulSetRules(KindRules):
                 if error.retriable:
                     raise
         return choices[-1]
+
+    def _check_no_claim_is_larger(self, child: Desired, stored: Object) -> None:
+        """A replacement may lower the size of a template only as long as no claim has that size."""
+        if ("spec", "volumeClaimTemplates") in changes.unchanged(child, stored):
+            return  # any difference to the stored size comes from admission
+        for template, stored_template, _, claim in self._claims(child, stored):
+            if claim is not None and claims.size(template) < min(claims.size(stored_template), claims.size(claim)):
+                raise claims.shrinkage(claim, template)
 
     def _wait_until_at_rest(self, child: Desired, stored: Object, new_spec: Json) -> None:
         self._correct_status(stored)
@@ -242,11 +253,14 @@ class StatefulSetRules(KindRules):
     def _resize_claims(self, child: Desired, stored: Object) -> tuple[bool, str]:
         """Resize the claims. Return whether all replicas have the desired size, and what Ready should say if not."""
         is_done, is_ready, waiting = True, readiness(stored).ready, ""
-        for template, stored_template, is_in_use, claim in [] if child.read else self._claims(child, stored):
+        found = [] if child.read else [*self._claims(child, stored)]
+        for desired in claims.templates(child.manifest.get("spec", {})).values():
+            in_use = [claim for template, _, is_in_use, claim in found if template is desired and is_in_use and claim]
+            claims.check_not_shrunk(self._owner.latest, desired, in_use)
+        for template, stored_template, is_in_use, claim in found:
             if claim is None or claim.deletion_timestamp is not None:
                 is_done &= not is_in_use or claims.size(template) <= claims.size(stored_template)
                 continue
-            claims.check_not_shrunk(claim, template, stored_template, self._manager)
             if (claim := self._resize(claim, template)) is None or not is_in_use:
                 continue
             if claims.size(claim) < claims.size(template):
@@ -259,7 +273,7 @@ class StatefulSetRules(KindRules):
 
     def _resize(self, claim: Object, template: Json) -> Object | None:
         try:
-            return self._client.change(claim, partial(claims.resize, template, self._manager))
+            return self._client.change(claim, partial(claims.resize, self._owner.latest, template))
         except ApiError as error:
             if error.retriable:
                 raise

@@ -7,26 +7,40 @@ once it is bound.
 
 from __future__ import annotations
 
+import math
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from decimal import Decimal
 
 from informers import GroupVersionKind, Json, Object
 from informers.objects import JsonView, exact_quantity
-from pysedna.controller.children import fields
 from pysedna.controller.children.desired import Desired
+from pysedna.controller.children.marks import REQUESTED_SIZE, Owner
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write, preconditions
 from pysedna.controller.errors import TemporaryError
 
 CLAIM = GroupVersionKind("v1", "PersistentVolumeClaim")
-_REQUEST = ("f:spec", "f:resources", "f:requests", "f:storage")
 _RESIZE_ERRORS = ("ControllerResizeError", "NodeResizeError")
 
 
 def templates(spec: JsonView) -> dict[str, Json]:
     """Return the claim templates in the spec of a StatefulSet, by name."""
     return {each.get("metadata", {}).get("name", ""): each for each in spec.get("volumeClaimTemplates", ())}
+
+
+def normalize_sizes(manifest: Json) -> None:
+    """Write each size as the server stores it, so that 1.5Gi and the stored 1536Mi have the same digest."""
+    for template in templates(manifest.get("spec", {})).values():
+        if (count := math.ceil(size(template))) > 0:
+            base, suffixes = (1024, "Ki Mi Gi Ti Pi Ei") if storage(template).endswith("i") else (1000, "k M G T P E")
+            unit = ""
+            for suffix in suffixes.split():
+                if count % base:
+                    break
+                count, unit = count // base, suffix
+            template["spec"]["resources"]["requests"]["storage"] = f"{count}{unit}"
 
 
 def check_sizes(child: Desired) -> None:
@@ -39,14 +53,13 @@ def check_sizes(child: Desired) -> None:
 def with_stored_sizes(child: Desired, stored: Object) -> Desired:
     """Return `child` with the sizes that the claim templates of `stored` have, so that the server accepts it.
 
-    An invalid size is left as it is. With ``replace=True``, so is a smaller size: the replacement then corrects the
-    template, provided that no claim is larger.
+    A smaller size is left as it is. The server rejects that change, unless admission had raised the stored size.
     """
     spec, present = child.manifest.get("spec", {}), templates(stored["spec"])
 
     def with_stored_size(template: Json) -> Json:
         old = present.get(template.get("metadata", {}).get("name", ""), template)
-        if size(template) <= 0 or size(template) == size(old) or (size(template) < size(old) and child.owns.replace):
+        if size(template) <= size(old):
             return template
         resources = template["spec"]["resources"]
         requests = resources["requests"] | {"storage": storage(old)}
@@ -58,32 +71,38 @@ def with_stored_sizes(child: Desired, stored: Object) -> Desired:
     return replace(child, manifest=child.manifest | {"spec": spec | {"volumeClaimTemplates": kept}})
 
 
-def check_not_shrunk(claim: Object, template: JsonView, stored_template: JsonView, manager: str) -> None:
-    """Raise TemporaryError if `template` asks for less than `claim` has got from an earlier manifest.
+def check_not_shrunk(owner: Owner, template: JsonView, claims: Sequence[Object]) -> None:
+    """Raise TemporaryError if all these claims have grown beyond `template` for an earlier manifest of `owner`.
 
-    A claim that someone else has enlarged may stay larger than its template. And as long as a resize has not succeeded,
-    Kubernetes accepts a smaller request, see `resize`.
+    A claim that is larger for any other reason is no error. Neither is taking back a size that some claim has not got.
     """
-    is_ours = _is_enlarged_by(claim, manager)
-    is_too_large = size(claim) > size(template) and (is_ours or size(template) < size(stored_template))
-    if is_too_large and not (is_ours and _lacks_capacity(claim, template)):
-        change = f"from {storage(claim)} to {storage(template)}"
-        raise TemporaryError(f"{CLAIM.kind} {claim.key} cannot shrink {change}: undo the change")
+    if claims and all(
+        _requested(owner, each) > size(template) and not _lacks_capacity(each, template) for each in claims
+    ):
+        raise shrinkage(claims[0], template)
 
 
-def resize(template: JsonView, manager: str, claim: Object) -> Write | None:
+def shrinkage(claim: Object, template: JsonView) -> TemporaryError:
+    """Return the error for a manifest that asks for less than `claim` has."""
+    change = f"from {storage(claim)} to {storage(template)}"
+    return TemporaryError(f"{CLAIM.kind} {claim.key} cannot shrink {change}: undo the change")
+
+
+def resize(owner: Owner, template: JsonView, claim: Object) -> Write | None:
     """Return the write that makes `claim` request the size of `template`; None if none is needed or possible yet.
 
     :raises TemporaryError: the claim is paused
     """
-    takes_back = size(claim) > size(template) and _is_enlarged_by(claim, manager) and _lacks_capacity(claim, template)
+    # As long as a resize has not succeeded, Kubernetes accepts a smaller request.
+    takes_back = _requested(owner, claim) > size(template) and _lacks_capacity(claim, template)
     if size(claim) >= size(template) and not takes_back:
         return None
     if is_paused(claim):
         raise TemporaryError(f"{CLAIM.kind} {claim.key} cannot grow, because it is paused")
     if claim.get("status", {}).get("phase") != "Bound":
         return None  # the server rejects a resize until then
-    body = {"metadata": preconditions(claim), "spec": {"resources": {"requests": {"storage": storage(template)}}}}
+    metadata = {"annotations": {REQUESTED_SIZE: f"{storage(template)} {owner.obj.uid}"}, **preconditions(claim)}
+    body = {"metadata": metadata, "spec": {"resources": {"requests": {"storage": storage(template)}}}}
     return Write("patch", body, "resized", f"its template asks for {storage(template)}")
 
 
@@ -135,5 +154,9 @@ def _lacks_capacity(claim: Object, template: JsonView) -> bool:
     return capacity is not None and exact_quantity(capacity) < size(template)
 
 
-def _is_enlarged_by(claim: Object, manager: str) -> bool:
-    return fields.is_set_by(claim.to_dict(), _REQUEST, manager)
+def _requested(owner: Owner, claim: Object) -> Decimal:
+    """Return the bytes that `resize` has last requested for this owner, or 0. Admission may have rounded them up."""
+    quantity, _, uid = claim.annotations.get(REQUESTED_SIZE, "").partition(" ")
+    with suppress(ValueError):
+        return exact_quantity(quantity if uid == owner.obj.uid else 0)
+    return Decimal(0)

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 
 from informers import Json, LabelSelector, Object
 from pysedna.controller.children import marks
-from pysedna.controller.children.kinds.stateful_set.claims import templates
+from pysedna.controller.children.kinds.stateful_set.claims import size, storage, templates
 from pysedna.controller.children.marks import Owner
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write, deletion, other_references, preconditions
@@ -29,9 +29,17 @@ def replacement(stored: Object, manifest: Json) -> Replacement:
     claims = "its claims are kept"
     if dropped := templates(old).keys() - templates(manifest["spec"]).keys():
         claims += f", but new pods no longer mount those of the volume {min(dropped)}"
+    smaller = [
+        f"the volume {name} cannot shrink from {storage(was)} to {storage(template)}"
+        for name, template in templates(manifest["spec"]).items()
+        if size(template) < size(was := templates(old).get(name, template))
+    ]
+    in_vain = min(smaller, default="")
     if obstacle := misfit({"metadata": old["template"]["metadata"] | {"name": ""}, "spec": pod_spec}, manifest["spec"]):
-        return Replacement("pods replaced", f"{claims}, and its pods are replaced because {obstacle}", "Orphan")
-    return Replacement("pods adopted", f"{claims}, and its pods are adopted", "Orphan")
+        return Replacement(
+            "pods replaced", f"{claims}, and its pods are replaced because {obstacle}", "Orphan", in_vain
+        )
+    return Replacement("pods adopted", f"{claims}, and its pods are adopted", "Orphan", in_vain)
 
 
 def misfit(pod: Json, spec: Json) -> str:
