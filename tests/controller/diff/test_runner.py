@@ -385,3 +385,10 @@ def test_another_name_on_the_children_is_found(site: Site, name: str, others: li
     with runner.targets() as targets:
         runner.preview(targets[0])
         assert runner.other_names(targets) == others
+
+
+def test_the_edit_of_a_stateful_set_that_has_just_been_replaced_is_shown(site: Site) -> None:
+    site.run(database())
+    inheriting = {"metadata": {"annotations": {"pysedna.io/digest": "inheriting"}}}
+    site.client.resource(STATEFUL_SET).patch(f"{site.namespace}/db", inheriting)
+    assert outline(site.preview(database(image="db:2"))) == ["change StatefulSet db, pods restart"]
