@@ -176,6 +176,7 @@ class StatefulSetRules(KindRules):
             self._client.send(child.kind, child.id, write)
             obstacle = succession.NOT_OBSERVED
         if obstacle:
+            self._release_pods(stored)  # an earlier replacement may still hold them, and this wait can be long
             self._poll(child)
             raise Postponed(f"it has to be replaced, but {obstacle}")
 
@@ -230,17 +231,21 @@ class StatefulSetRules(KindRules):
 
     def _finish_replacement(self, child: Desired, stored: Object) -> str:
         """Clean up after a replacement that is complete or was called off. Return the pod that we still wait for."""
-        spec, waiting = stored.to_dict()["spec"], ""
         self._correct_status(stored)
         self._forget_predecessor(stored)
         self._client.change(stored, partial(succession.restore_policy, child))
+        return self._release_pods(stored) or self._pod_in_the_way(stored.key, stored.to_dict()["spec"])
+
+    def _release_pods(self, stored: Object) -> str:
+        """Release the held pods that `stored` has adopted, delete the misfits, and describe a pod that is left."""
+        spec, waiting = stored.to_dict()["spec"], ""
         for pod in self._pods(stored.key, f"{HELD_FOR}={stored.name}"):
             left = self._client.change(pod, partial(pods.let_go, self._owner.latest, spec))
             if left is not None and HELD_FOR in left.labels:
                 state = "is paused" if is_paused(left) else "has not been adopted yet"
                 state = "is terminating" if left.deletion_timestamp else state
                 waiting = waiting or f"the pod {pod.name} of its predecessor {state}"
-        return waiting or self._pod_in_the_way(stored.key, spec)
+        return waiting
 
     def _pod_in_the_way(self, key: ObjectKey, spec: Json) -> str:
         """Describe a pod that was orphaned by someone else. We have not held it, so it is not ours to delete."""
