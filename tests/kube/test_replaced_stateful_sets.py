@@ -410,3 +410,22 @@ def test_a_template_that_is_edited_in_the_gap_is_held_by_the_partition(plane: Co
     eventually(lambda: db.get(STATEFUL_SET)["status"].get("currentRevision"))
     db.roll_out(new)
     assert db.get(STATEFUL_SET)["status"]["currentRevision"] == db.get(POD, "a-0").labels["controller-revision-hash"]
+
+
+def test_pods_are_released_while_a_second_replacement_waits(plane: ControlPlane) -> None:
+    db, first = Database(plane), manifest(**PARALLEL, **partition(1))
+    db.stop_in_the_gap(first)
+    db.step(second := with_image(manifest(**partition(1)), "web:2"))
+    for pod in db.all(POD):  # as if the operator had died before it released them
+        db.client.resource(POD).patch(pod.key, {"metadata": {"labels": {HELD_FOR: "a"}}})
+    eventually(
+        lambda: "partition" in db.step(second)["message"] and all(HELD_FOR not in pod.labels for pod in db.all(POD))
+    )
+
+
+def test_orphaned_pods_count_for_the_size_although_the_selector_has_changed(plane: ControlPlane) -> None:
+    db = Database(plane)
+    db.client.resource(STATEFUL_SET).delete(db.key, propagation="Orphan")
+    eventually(lambda: db.get(STATEFUL_SET) is None, "the StatefulSet is gone")
+    db.step(manifest(replicas=None, **OTHER_SELECTOR))
+    assert db.get(STATEFUL_SET)["spec"]["replicas"] == 2

@@ -38,6 +38,7 @@ from pysedna.controller.loop.watches import Owns
 # Pods and claims are not watched, and not every change of them shows in the status of their StatefulSet. So we poll
 # while we wait for them, less and less often.
 _FIRST_POLL, _LONGEST_POLL = 1.0, 30.0  # seconds
+_POD_OF_ANY_SET = "statefulset.kubernetes.io/pod-name"  # a label that the controller gives to each pod
 
 
 class StatefulSetRules(KindRules):
@@ -47,11 +48,7 @@ class StatefulSetRules(KindRules):
 
     def __init__(self, client: ChildClient) -> None:
         super().__init__(client)
-        self._memory, self._manager, self._dry_run = (
-            client.memory,
-            client.owner.engine.name,
-            client.owner.attempt.dry_run,
-        )
+        self._memory, self._dry_run = client.memory, client.owner.attempt.dry_run
         self._previewed: dict[ChildId, Json] = {}  # in a dry run, the successors
 
     @staticmethod
@@ -133,6 +130,10 @@ class StatefulSetRules(KindRules):
         candidates = self._pods(child.id.key, LabelSelector.from_dict(spec["selector"]))
         for pod in candidates if child.owns.replace else ():
             self._client.change(pod, partial(pods.hold_misfit, self._owner.latest, name, spec))
+        # Pods that were orphaned under another selector are not adopted, but they show the size all the same.
+        candidates += self._client.resource(POD).iterate(
+            namespace=child.id.key.namespace, label_selector=_POD_OF_ANY_SET, metadata_only=True
+        )
         # If the user has moved the range of ordinals, more replicas would add pods that are in neither range.
         replicas = max(spec.get("replicas", 1), 0 if has_moved else pods.replicas_to_adopt(name, spec, candidates))
         if self._dry_run and "replicas" in spec:
@@ -172,7 +173,7 @@ class StatefulSetRules(KindRules):
     def _wait_until_at_rest(self, child: Desired, stored: Object, new_spec: Json) -> None:
         self._correct_status(stored)
         obstacle = succession.obstacle(child, stored, new_spec)
-        if not obstacle and (write := succession.retain_claims(self._manager, stored)):
+        if not obstacle and (write := succession.retain_claims(self._owner.engine.name, stored)):
             self._client.send(child.kind, child.id, write)
             obstacle = succession.NOT_OBSERVED
         if obstacle:
