@@ -50,6 +50,7 @@ class StatefulSetRules(KindRules):
         super().__init__(client)
         self._memory, self._dry_run = client.memory, client.owner.attempt.dry_run
         self._previewed: dict[ChildId, Json] = {}  # in a dry run, the successors
+        self._desired_specs: dict[ChildId, Json] = {}  # of the saved successors that this reconcile creates
 
     @staticmethod
     def other_requests(owns: Owns) -> list[OtherRequests]:
@@ -82,7 +83,7 @@ class StatefulSetRules(KindRules):
         write = super().next_write(child, stored)
         if write is None or stored is None or write.takes or child.read or is_paused(stored):
             return write
-        if disown := succession.disown(self._owner.latest, child, stored):
+        if disown := succession.disown(self._owner.latest, child, stored, self._desired_specs.get(child.id)):
             return replace(disown, last=not self._dry_run)  # a preview includes the next reconcile
         return write
 
@@ -107,7 +108,7 @@ class StatefulSetRules(KindRules):
             self._detach_claims(stored)
             self._forget_predecessor(stored)
             revision = ChildId(REVISION.group, REVISION.kind, succession.revision_key(stored.key))
-            self._client.send(REVISION, revision, succession.saving(self._owner.latest, stored, new))
+            self._client.send(REVISION, revision, succession.saving(self._owner.latest, child, stored, new))
         for pod in self._pods(stored.key, LabelSelector.from_dict(old["spec"]["selector"])):
             self._client.change(pod, partial(pods.hold, self._owner.latest, stored))
 
@@ -124,8 +125,10 @@ class StatefulSetRules(KindRules):
         if not body.get("spec", {}).get("selector"):
             return creation  # the server will reject it
         if saved := self._saved(child):
-            body = self._first_creatable(child, succession.choices(body, *saved))
-            has_moved = pods.ordinals(body["spec"]).start != pods.ordinals(saved[0]["spec"]).start
+            body = self._first_creatable(child, succession.choices(body, saved.predecessor, saved.successor))
+            if body["spec"] is saved.successor["spec"]:
+                self._desired_specs[child.id] = saved.desired_spec
+            has_moved = pods.ordinals(body["spec"]).start != pods.ordinals(saved.predecessor["spec"]).start
         spec = body["spec"]
         candidates = self._pods(child.id.key, LabelSelector.from_dict(spec["selector"]))
         for pod in candidates if child.owns.replace else ():
@@ -143,7 +146,7 @@ class StatefulSetRules(KindRules):
         body = body | {"spec": spec | {"replicas": replicas}}
         return replace(creation, body=body) if self._dry_run else succession.inheriting(creation, body)
 
-    def _saved(self, child: Desired) -> tuple[Json, Json] | None:
+    def _saved(self, child: Desired) -> succession.Saved | None:
         if not child.owns.replace:
             return None
         revision = get_live(self._client.resource(REVISION), succession.revision_key(child.id.key))

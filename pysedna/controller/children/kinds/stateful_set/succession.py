@@ -19,6 +19,7 @@ field into the pods.
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import NamedTuple
 
 from informers import GroupVersionKind, Json, Object, ObjectKey
 from pysedna.controller.children import changes, fields, marks, plan
@@ -36,6 +37,14 @@ _POLICY = "persistentVolumeClaimRetentionPolicy"
 # changes then count as drift, and the manifest's policy is restored.
 _MANAGER = "pysedna-replacement"
 _INHERITING = "inheriting"  # in place of the digest, while we still manage fields that the manifest does not have
+
+
+class Saved(NamedTuple):
+    """The content of the ControllerRevision. `desired_spec` is the part of the successor's spec that is ours."""
+
+    predecessor: Json
+    successor: Json
+    desired_spec: Json
 
 
 def obstacle(child: Desired, stored: Object, new_spec: Json) -> str:
@@ -86,23 +95,23 @@ def revision_key(stateful_set: ObjectKey) -> ObjectKey:
     return ObjectKey(stateful_set.namespace, f"{stateful_set.name}.predecessor")
 
 
-def saving(owner: Owner, stored: Object, new: Json) -> Write:
+def saving(owner: Owner, child: Desired, stored: Object, new: Json) -> Write:
     """Return the creation of the ControllerRevision that holds `stored` and its successor `new`."""
     key = revision_key(stored.key)
     metadata: Json = {"name": key.name, "namespace": key.namespace, "resourceVersion": ""}
     if owner.can_be_referenced(key.namespace):
         metadata["ownerReferences"] = [owner_reference(owner.obj, block_owner_deletion=False)]
-    data = {"predecessor": stored.to_dict() | {"status": None}, "successor": new}
+    data = Saved(stored.to_dict() | {"status": None}, new, child.manifest["spec"])._asdict()
     body = {"metadata": metadata, "revision": stored.generation, "data": data}
     return Write("create", body, "created", "its StatefulSet is about to be replaced")
 
 
-def saved_in(revision: Object | None, owner: Owner) -> tuple[Json, Json] | None:
-    """Return the predecessor and the successor that `saving` has stored, unless they are those of another owner."""
+def saved_in(revision: Object | None, owner: Owner) -> Saved | None:
+    """Return what `saving` has stored, unless that was for the child of another owner."""
     data = revision.to_dict().get("data", {}) if revision is not None else {}
-    old, new = data.get("predecessor", {}), data.get("successor")
-    is_ours = old.get("metadata", {}).get("annotations", {}).get(marks.OWNER) == str(owner.obj.key)
-    return (old, new) if is_ours and new else None
+    saved = Saved(*(data.get(name, {}) for name in Saved._fields))
+    is_ours = saved.predecessor.get("metadata", {}).get("annotations", {}).get(marks.OWNER) == str(owner.obj.key)
+    return saved if is_ours and saved.successor else None
 
 
 def choices(body: Json, old: Json, new: Json) -> list[Json]:
@@ -137,15 +146,18 @@ def inheriting(creation: Write, body: Json) -> Write:
     return replace(creation, body=body | {"metadata": body["metadata"] | {"annotations": annotations}}, last=False)
 
 
-def disown(owner: Owner, child: Desired, stored: Object) -> Write | None:
+def disown(owner: Owner, child: Desired, stored: Object, desired_spec: Json | None) -> Write | None:
     """Return the write that gives up the inherited fields of a new StatefulSet, or our next apply would remove them.
 
     The write also clears the digest, so that the *next* reconcile applies its manifest. This reconcile must not: its
     function has not seen the StatefulSet, and may have guessed the replicas.
+
+    :param desired_spec: the spec of the manifest for which the StatefulSet was computed, if that is an earlier one
     """
     if stored.annotations.get(marks.DIGEST) != _INHERITING:
         return None
-    entries = fields.restrict(stored.to_dict(), plan.body_of(owner, child, stored), owner.reconciler)
+    manifest = plan.body_of(owner, child, stored) | ({"spec": desired_spec} if desired_spec else {})
+    entries = fields.restrict(stored.to_dict(), manifest, owner.reconciler)
     metadata = {"managedFields": entries, "annotations": {marks.DIGEST: ""}, **plan.preconditions(stored)}
     return Write("patch", {"metadata": metadata}, "reassigned the fields of", "it has inherited some of them")
 
