@@ -1,11 +1,12 @@
 """Changes that a plain server-side apply gets wrong, on both clusters."""
 
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
 import pytest
 
-from informers import ApiError, ForbiddenError
+from informers import ApiError, ForbiddenError, NotFoundError
 from pysedna.controller import TemporaryError
 from pysedna.controller.children.plan import may_be_name_or_quota_clash
 from tests.controller.children.apps import (
@@ -173,6 +174,9 @@ def test_an_immutable_child_is_replaced_only_on_request(app: App, old: Json, new
     assert app.get(kind).uid == uid
 
     def is_replaced() -> bool:
+        if kind == STATEFUL_SET:  # it has to be observed first, and not every cluster runs its controller
+            with suppress(NotFoundError):
+                app.edit(kind, {"status": {"observedGeneration": 1}}, subresource="status")
         app.apply([new], replace=True)
         return (stored := app.get(kind)) is not None and stored.uid != uid
 
