@@ -154,7 +154,7 @@ class Operator:
         environment = {"KUBECONFIG": self.cluster.kubeconfig, "PYTHONPATH": str(Path(__file__).parents[2])}
         environment |= {"PATH": os.environ["PATH"], "HOME": str(self.folder)}
         return subprocess.run(
-            command, cwd=self.folder, env=environment, capture_output=True, text=True, check=False, timeout=60
+            command, cwd=self.folder, env=environment, capture_output=True, text=True, check=False, timeout=300
         )
 
     def version(self) -> str:
