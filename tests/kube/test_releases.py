@@ -251,7 +251,9 @@ def check_life_cycle(plane: ControlPlane, audit_log: Path, project: str, scope: 
 
         eventually(is_at_rest, "a restart sends no request")
 
-        with new.running():
+        with new.running() as manager:
+            # Only an operator that sees the event of the deletion removes the children outside the namespace.
+            eventually(lambda: is_idle(manager), "the operator is watching")
             site.owners.delete(site.key)
             soon(lambda: is_uninstalled(site), "only kept children remain")
         assert [request for request in old.requests() + new.requests() if request.endswith(" 403")] == []
