@@ -16,7 +16,7 @@ from typing import Any
 from unittest.mock import ANY
 
 from informers import Json
-from pysedna.controller.children.marks import DIGEST, PARTS
+from pysedna.controller.children.marks import DIGEST, PARTS, REQUESTED_SIZE
 from pysedna.controller.reconciler.status import CHILDREN_LEFT
 
 State = list[tuple[str, Any]]
@@ -32,6 +32,8 @@ _UID = re.compile(r"00000000-0000-4000-8000-[0-9a-f]{12}")
 _METADATA = ("name", "namespace", "labels", "annotations", "ownerReferences", "finalizers", "deletionTimestamp")
 _UNORDERED = ("conditions", "finalizers", "ownerReferences")
 _OF_THE_CLUSTER = ("Service.spec.clusterIP*", "Service.spec.*[nN]odePort", "StatefulSet.status.currentRe*", "Event")
+# When a volume grows, only its claims are enlarged. The stored template keeps the size that it was created with.
+_TEMPLATE_SIZE = "StatefulSet.spec.volumeClaimTemplates.spec.resources.requests.storage"
 
 
 def title(obj: Json) -> str:
@@ -46,7 +48,8 @@ def _name(obj: Json) -> str:
 
 def is_ignored(path: str, ignore: Sequence[str]) -> bool:
     """Whether a kind, or a path such as "App.status.attempts", is left out of all checks."""
-    patterns = (*ignore, *_OF_THE_CLUSTER) if path.startswith(("Service.", "StatefulSet.", "Event")) else ignore
+    is_built_in = path.startswith(("Service.", "StatefulSet.", "Event"))
+    patterns = (*ignore, *_OF_THE_CLUSTER, _TEMPLATE_SIZE) if is_built_in else ignore
     return any(fnmatchcase(path, pattern) for pattern in patterns)
 
 
@@ -65,7 +68,7 @@ def snapshot(objects: Sequence[Json], external: object, ignore: Sequence[str]) -
             fields: Json = {}
             for key, item in value.items():
                 # A digest tells how a child was written.
-                if key not in (DIGEST, PARTS) and not is_ignored(f"{path}.{key}", ignore):
+                if key not in (DIGEST, PARTS, REQUESTED_SIZE) and not is_ignored(f"{path}.{key}", ignore):
                     name = normalize(str(key), "", None)
                     while name in fields:
                         name += "'"
