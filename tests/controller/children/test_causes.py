@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from informers import ForbiddenError, Object, Timeout
+from informers import ForbiddenError, KindNotFoundError, Object, Timeout
 from pysedna.controller import Manager, Result, owner_reference, readiness, rfc3339
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import (
@@ -229,6 +229,7 @@ def test_the_causes_are_found_on_a_real_control_plane(
     crds = client.resource("apiextensions.k8s.io/v1", "CustomResourceDefinition")
     crd = crds.create(definition(kind))
     crds.wait_until(crd.key, lambda found: found is not None and readiness(found).ready, timeout=60)
+    eventually(lambda: client.resource(kind).info(), retry_on=(KindNotFoundError,))  # discovery follows the CRD
     app, children = App(client, namespace, kind), [workload()]
     manager = Manager(client, name="causes", http=None, namespaces=[namespace])
     manager.reconciler(kind, naming(children), owns=[DEPLOYMENT, JOB])
