@@ -123,7 +123,7 @@ class ChildSet:
                     rules.after_prune(of_kind)
 
     def forget_all(self) -> None:
-        """Update the owner's records after the owner has opted out and all its children have been pruned."""
+        """Remove the pruned children (such as completed Jobs) from the annotations of an owner that has opted out."""
         for rules, _ in self._record_keepers():
             rules.after_prune(())
 

@@ -62,7 +62,7 @@ class WriteFailures:
             raise self._pending[requests[0]].write.error.with_traceback(None)
 
     def has_escalated(self, error: BaseException) -> bool:
-        """Whether `escalate` has raised `error`."""
+        """Whether `error` comes from a failed write of a child, and was raised by `escalate`."""
         return any(self._pending[request].write.error is error for request in self._escalated)
 
     def leave_to_controller(self) -> None:

@@ -27,7 +27,7 @@ class OnWrite(Protocol):
 
 
 class Guard(NamedTuple):
-    """Decides whether a reconcile may still send a request. The fields are described in `Context`."""
+    """A reconcile's deadline and leadership check, which each request must pass. See `Context` for the fields."""
 
     clock: Clock
     deadline: float | None

@@ -122,7 +122,10 @@ class StatusWriter:
                 self._write_without_report(change, error)
 
     def _write_without_verdicts(self, change: Change, report: Reporter | None, error: InvalidError) -> bool:
-        """Retry without our own conditions, but still date those of the function. Return whether it worked."""
+        """Write the status again without the library's conditions, and return whether the server has accepted it.
+
+        The conditions that the function has set still get their lastTransitionTime.
+        """
         if report is None or status.CONDITIONS not in _refused(error):
             return False
         try:
@@ -137,7 +140,8 @@ class StatusWriter:
         refused = _refused(error)
         if change.old != change.new:
             self._write(change, None, ())
-        # The function changed nothing, so only our own conditions were rejected. Keep dating those of the function.
+        # The function has changed nothing, so the server can only have rejected the library's conditions. Stop writing
+        # the library's conditions, but go on setting lastTransitionTime in the function's conditions.
         elif status.CONDITIONS in refused:
             refused = refused - {status.CONDITIONS} | {status.VERDICTS}
         self.fields.give_up(refused, error)

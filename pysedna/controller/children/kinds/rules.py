@@ -82,7 +82,7 @@ class KindRules:
 
     @staticmethod
     def replacement(stored: Object, manifest: Json) -> Replacement:
-        """Return what happens if `stored` has to be replaced, because `manifest` changes an immutable field."""
+        """Describe what happens to pods and data if the child `stored` is deleted and created from `manifest`."""
         return replacement(stored)
 
     def before_deletion(self, child: Desired, stored: Object) -> None:

@@ -45,7 +45,7 @@ class SecretRules(KindRules):
 
     @staticmethod
     def normalize(manifest: Json) -> None:
-        """Put all values into data, as the server stores them: in base64 without line breaks."""
+        """Move the values of stringData into the field data, in base64 without line breaks, as the server does."""
         data, texts = manifest.get("data", {}), manifest.pop("stringData", {})
         for name, value in (*data.items(), *texts.items()):
             if not isinstance(value, str):
