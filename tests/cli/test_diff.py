@@ -132,6 +132,10 @@ WITH_KUBECTL = {
     "kubectl-server": "subprocess.run([*DELETE, '-s', EARLY.server])",
 }
 
+IN_OTHER_PROCESSES = {
+    "left-running": "globals().update(cat=subprocess.Popen(['cat'], stdin=subprocess.PIPE))",
+    "forked": "os.waitpid(os.fork() or os._exit(0), 0)",
+}
 HANG = """
 from pysedna.controller.diff import runner
 runner._HANG_SECONDS = 0.1
@@ -164,7 +168,7 @@ class Operator:
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[LocalCluster]:
     with LocalCluster(nodes=()) as cluster:
-        for name in (*DRY, *REFUSED, *FAILING, *IN_PYTHON, *WITH_KUBECTL):
+        for name in (*DRY, *REFUSED, *FAILING, *IN_PYTHON, *WITH_KUBECTL, *IN_OTHER_PROCESSES):
             cluster.client.resource("v1", "ServiceAccount").create({"metadata": {"name": name, "namespace": "default"}})
         for name, value in (("login", PASSWORD), ("api", TOKEN)):
             secret = {"metadata": {"name": name, "namespace": "default"}, "stringData": {"password": value}}
@@ -219,6 +223,13 @@ def test_the_flag_lets_no_other_client_use_the_cluster(operator: Operator, actio
     errors = {each["name"]: each["error"] for each in json.loads(result.stdout)["objects"]}
     assert (result.returncode, operator.version()) == (2, version)
     assert {name for name, error in errors.items() if error.startswith("it tried to")} == actions.keys(), errors
+
+
+def test_a_function_that_leaves_work_to_another_process_is_not_previewed(operator: Operator) -> None:
+    result = operator.diff(IN_OTHER_PROCESSES, "--allow-side-effects", "--output=json")
+    errors = {each["name"]: each["error"] for each in json.loads(result.stdout)["objects"]}
+    assert result.returncode == 2
+    assert {name for name, error in errors.items() if "process" in error} == IN_OTHER_PROCESSES.keys(), errors
 
 
 def test_the_flag_lets_no_other_client_write_during_the_import(operator: Operator) -> None:

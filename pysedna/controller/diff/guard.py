@@ -51,7 +51,7 @@ def restrict_process(dry_run: DryRun, *, allow_side_effects: bool, kubeconfig: s
     decoy = None
     if allow_side_effects:
         decoy = Decoy(lambda: dry_run.recording.refusals.append("use the cluster from a subprocess"))
-        _add_to_subprocesses(decoy.environment)
+        _add_to_subprocesses(decoy.environment, lambda process: dry_run.recording.subprocesses.append(process))
     wrap_new_clients(dry_run.wrap)
     sys.addaudithook(_Guard(dry_run, ApiServers(kubeconfig), decoy).audit)
 
@@ -69,6 +69,8 @@ class _Guard:
             self._check_connection(arguments[1])
         elif event in _PROGRAMS and not _is_in_client():
             self._check_program(*(None if index is None else arguments[index] for index in _PROGRAMS[event]))
+            if event.startswith("os.fork"):  # the guard still works in the copy, but cannot report to this process
+                self._dry_run.recording.refusals.append("work in a forked process, which a preview cannot follow")
 
     def _check_address(self, host: object, port: object) -> None:
         if _is_in_client():
@@ -96,16 +98,18 @@ class _Guard:
             self._dry_run.refuse("start a program with its own environment, other than through the module subprocess")
 
 
-def _add_to_subprocesses(variables: Mapping[str, str]) -> None:
-    """Give all subprocesses these variables, except for credential plugins. `os.environ` stays as it is."""
+def _add_to_subprocesses(variables: Mapping[str, str], on_start: Callable[[subprocess.Popen[Any]], None]) -> None:
+    """Give all subprocesses these variables, and report them, except for credential plugins. `os.environ` stays."""
     original: Callable[..., None] = subprocess.Popen.__init__
 
     @functools.wraps(original)
     def init(*arguments: Any, env: Mapping[Any, Any] | None = None, **options: Any) -> None:
-        if not _is_in_client():
-            given = os.environ if env is None else env
-            env = {**{os.fsdecode(name): value for name, value in given.items()}, **variables}
-        original(*arguments, env=env, **options)
+        if _is_in_client():
+            original(*arguments, env=env, **options)
+            return
+        given = {os.fsdecode(name): value for name, value in (os.environ if env is None else env).items()}
+        original(*arguments, env={**given, **variables}, **options)
+        on_start(arguments[0])
 
     subprocess.Popen.__init__ = init  # type: ignore[method-assign]
     _export(variables)

@@ -7,6 +7,8 @@ Secret into a pod template, for example. So its later reads and writes are corre
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from subprocess import Popen
+from typing import Any
 
 from informers import FieldSelector, Json, LabelSelector, Object, ResourceInfo
 from informers.rest import Request
@@ -54,11 +56,13 @@ class Recording:
 
     :param rejected: the last write of each object that the server has refused, with the request's body as `after`
     :param refusals: what we did not let the function do
+    :param subprocesses: those that the function has started
     """
 
     entries: dict[ChildId, RecordedObject] = field(default_factory=dict)
     rejected: dict[ChildId, RecordedObject] = field(default_factory=dict)
     refusals: list[str] = field(default_factory=list)
+    subprocesses: list[Popen[Any]] = field(default_factory=list)
     secrets: SeenSecrets = field(default_factory=SeenSecrets)
 
     def correct_list(self, request: Request, page: Json) -> Json:

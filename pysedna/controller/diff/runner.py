@@ -155,6 +155,8 @@ class Runner:
             raise ControllerError(f"the reconcile of {name} has not returned after {_HANG_SECONDS:g} s") from None
         finally:
             attempt.close()
+        if any(process.poll() is None for process in self._dry_run.recording.subprocesses):
+            return "it has left a subprocess running, whose effects a preview cannot know"
         if error is None:
             return ""
         for children in trial.children:
