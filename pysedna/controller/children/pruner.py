@@ -107,7 +107,8 @@ class Pruner:
         if not owner.is_deleted or child.retention is Retention.KEEP:
             return False
         if not owner.can_be_referenced(child.obj.namespace):
-            return not self.may_delete_outside
+            # An opt-out lets us prune without proof of a cascade. That may be wrong, so it must not cost any data.
+            return not self.may_delete_outside or (self.policy is None and retention.deletes_claims(child.obj))
         return propagation.ORPHAN in owner.obj.finalizers or not owner.is_referenced_by(child.obj)
 
     def finalize(self, applied: Collection[Outcome] = ()) -> None:

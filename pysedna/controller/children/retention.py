@@ -87,6 +87,15 @@ def runs_pods(child: ChildId) -> bool:
     return wave_of(child) is Wave.WORKLOADS and not is_custom_group(child.group)
 
 
+def deletes_claims(child: Object) -> bool:
+    """Whether `child` is a StatefulSet whose PersistentVolumeClaims are deleted with it."""
+    if (child.api_version, child.kind) != ("apps/v1", "StatefulSet"):
+        return False
+    if "spec" not in child:
+        return True  # the cache has only its metadata, so assume the worst
+    return bool(child["spec"].get("persistentVolumeClaimRetentionPolicy", {}).get("whenDeleted") == "Delete")
+
+
 def is_deletable(child: Object, owner: Owner) -> bool:
     """Whether `child` is certain to be a child of `owner`, and has not been released by removing its label."""
     if not owner.adopt and child.labels.get(marks.CONTROLLER) != owner.reconciler:

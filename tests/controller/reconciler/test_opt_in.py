@@ -7,10 +7,23 @@ from typing import Any
 import pytest
 
 from informers import Client, Object, ObjectKey
-from pysedna.controller import CacheOptions, Context, Manager, Result, generation_changed, label_selector
+from pysedna.controller import CacheOptions, Context, Manager, Owns, Result, generation_changed, label_selector
 from pysedna.testing import FakeClient, assert_converges
-from tests.controller.children.apps import APP, JOB, MAP, App, Json, child, condition, definition, job, naming
+from tests.controller.children.apps import (
+    APP,
+    JOB,
+    MAP,
+    STATEFUL_SET,
+    App,
+    Json,
+    child,
+    condition,
+    definition,
+    job,
+    naming,
+)
 from tests.controller.children.program import Programs
+from tests.controller.children.test_replacement import database
 
 OPT_IN, OPT_OUT = ({"metadata": {"labels": {"backup": value}}} for value in ("true", None))
 ROLE = ("rbac.authorization.k8s.io/v1", "ClusterRole")
@@ -130,6 +143,24 @@ def test_an_opt_out_prunes_nothing_if_there_is_a_sign_of_orphaning(app: App, opt
     app.reconcile(reconcile, MAP, ROLE, **options)
     assert app.get(MAP)
     assert [*app.client.resource(ROLE).list()]
+
+
+@pytest.mark.parametrize(
+    ("policy", "cascade", "is_kept"), [("Delete", False, True), ("Delete", True, False), ("Retain", False, False)]
+)
+def test_a_deletion_that_may_have_been_an_orphaning_deletes_no_claims_after_an_opt_out(
+    app: App, caplog: pytest.LogCaptureFixture, policy: str, cascade: bool, is_kept: bool
+) -> None:
+    outside = database(persistentVolumeClaimRetentionPolicy={"whenDeleted": policy})
+    reconcile = naming([outside | {"metadata": {"namespace": "kube-public"}}])
+    owns = Owns(STATEFUL_SET, namespaces=["kube-public"])
+    app.edit(APP, OPT_IN)
+    app.reconcile(reconcile, owns, manages=has_label)
+    app.client.resource(APP).delete(app.key)
+    app.edit(APP, OPT_OUT)
+    app.reconcile(reconcile, owns, manages=has_label, cascade=cascade)
+    assert (app.get(), bool([*app.client.resource(STATEFUL_SET).list()])) == (None, is_kept)
+    assert ("ChildrenKept" in caplog.text) == is_kept
 
 
 def test_an_opt_out_is_no_proof_of_a_cascade_for_another_reconciler(app: App, options: Json) -> None:
