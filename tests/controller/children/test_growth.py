@@ -99,7 +99,7 @@ def test_ready_does_not_wait_for_the_claim_of_a_removed_replica(db: Database) ->
     db.add_claim(1)
     db.resize("2Gi")
     db.report(0, capacity={"storage": "2Gi"})
-    assert (db.requests(), db.message()) == (["2Gi", "2Gi"], "")
+    assert (db.requests(), db.message()) == (["2Gi", "1Gi"], "")
 
 
 def test_a_resize_that_has_failed_is_reported_and_can_be_lowered(db: Database) -> None:
