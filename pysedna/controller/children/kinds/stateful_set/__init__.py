@@ -267,10 +267,12 @@ class StatefulSetRules(KindRules):
             in_use = [claim for template, _, is_in_use, claim in found if template is desired and is_in_use and claim]
             claims.check_not_shrunk(self._owner.latest, desired, in_use)
         for template, stored_template, is_in_use, claim in found:
+            if not is_in_use:
+                continue  # only its name suggests that the claim is ours. It grows when a replica uses it
             if claim is None or claim.deletion_timestamp is not None:
-                is_done &= not is_in_use or claims.size(template) <= claims.size(stored_template)
+                is_done &= claims.size(template) <= claims.size(stored_template)
                 continue
-            if (claim := self._resize(claim, template)) is None or not is_in_use:
+            if (claim := self._resize(claim, template)) is None:
                 continue
             if claims.size(claim) < claims.size(template):
                 is_done = False
