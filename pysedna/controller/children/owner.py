@@ -60,6 +60,17 @@ class OwnerHandle:
         if self.latest.is_deleted and not self._was_deleted_at_start:
             raise Cancelled("the object has been deleted")
 
+    def check_alive(self) -> None:
+        """Raise Cancelled if the server shows a deletion of the owner that `latest` does not show yet.
+
+        Call it before a write that makes existing objects depend on the owner. If the owner has been deleted with
+        ``--cascade=orphan``, a new reference to it would get those objects deleted. client-go's
+        RecheckDeletionTimestamp makes the same live read.
+        """
+        live = self.read_live()
+        if live is None or (live.deletion_timestamp is not None and not self.latest.is_deleted):
+            raise Cancelled("the object has been deleted")
+
     def refresh(self, client: Client | None = None) -> bool:
         """Replace `latest` with the version on the server, after a conflict. Return False if the owner is gone."""
         with self._lock:

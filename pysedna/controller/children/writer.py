@@ -145,14 +145,8 @@ class ChildWriter:
             raise Postponed("it has changed during the reconcile, so the next reconcile applies its manifest")
 
     def _check_takeover(self, child: Object, relation: Relation) -> None:
-        """Raise unless the owner may take `child`, judging by the server.
-
-        Our cache may not show yet that the owner was deleted with ``--cascade=orphan``, and a new reference to it would
-        get the child deleted. client-go's RecheckDeletionTimestamp makes the same live read.
-        """
-        live = self._owner.read_live()
-        if live is None or (live.deletion_timestamp is not None and not self._owner.latest.is_deleted):
-            raise Cancelled("the object has been deleted")
+        """Raise unless the owner may take `child`, judging by the server."""
+        self._owner.check_alive()
         if relation is Relation.RELOCATED:
             with suppress(ForbiddenError, ScopeError):
                 if get_live(self._owner.resource(), ObjectKey.parse(child.annotations[marks.OWNER])) is None:
