@@ -14,13 +14,14 @@ from typing import Any
 
 import pytest
 
-from informers import ApiError, NotFoundError
-from pysedna.controller import Context, Owns, TemporaryError
+from informers import ApiError, NotFoundError, Resource
+from pysedna.controller import Cancelled, Context, Owns, TemporaryError
+from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.kinds.stateful_set.claims import CLAIM
 from pysedna.controller.children.kinds.stateful_set.succession import REVISION
 from pysedna.controller.children.marks import HELD_FOR, PAUSED
 from pysedna.testing import ControlPlane, reconcile_once
-from tests.controller.children.apps import APP, MAP, POD, STATEFUL_SET, App, Json, child, condition, definition
+from tests.controller.children.apps import APP, MAP, POD, STATEFUL_SET, App, Json, child, condition, definition, naming
 from tests.controller.children.test_replacement import claim, database
 from tests.support.waiting import eventually
 
@@ -429,3 +430,130 @@ def test_orphaned_pods_count_for_the_size_although_the_selector_has_changed(plan
     eventually(lambda: db.get(STATEFUL_SET) is None, "the StatefulSet is gone")
     db.step(manifest(replicas=None, **OTHER_SELECTOR))
     assert db.get(STATEFUL_SET)["spec"]["replicas"] == 2
+
+
+REPLACED = manifest(podManagementPolicy="Parallel")
+
+
+def saved_revision(db: Database) -> Any:
+    return next((each for each in db.all(REVISION) if each.name == "a.predecessor"), None)
+
+
+def test_the_saved_revision_does_not_keep_its_owner_from_being_orphaned(plane: ControlPlane) -> None:
+    db = Database(plane, MAP)
+    db.stop_in_the_gap(REPLACED)
+    db.client.resource(MAP).delete(db.key, propagation="Orphan")
+    eventually(lambda: not any(each.name == "a" for each in db.all(MAP)), "the owner is gone")
+    assert (db.uids(POD), db.uids(CLAIM)) == (db.pods, db.claims)
+
+
+@pytest.mark.parametrize("damage", ["the owner has no record", "the data is garbled"])
+def test_a_revision_counts_only_if_it_is_intact_and_its_owner_has_recorded_it(plane: ControlPlane, damage: str) -> None:
+    db = Database(plane)
+    db.stop_in_the_gap(REPLACED)
+    db.client.resource(POD).delete_collection(namespace=db.namespace)
+    if damage == "the owner has no record":
+        db.edit(APP, {"metadata": {"annotations": None}})
+    else:
+        revision = saved_revision(db)
+        db.client.resource(REVISION).delete(revision.key)
+        metadata = {"name": revision.name, "namespace": db.namespace}
+        db.client.resource(REVISION).create({"metadata": metadata, "revision": 1, "data": {"saved": "e30="}})
+    db.step(manifest(replicas=1))
+    assert (db.get(STATEFUL_SET)["spec"]["replicas"], db.get(STATEFUL_SET).generation) == (1, 1)
+    assert saved_revision(db) is None
+
+
+@pytest.mark.parametrize("is_in_gap", [True, False], ids=["after the deletion", "before the deletion"])
+@pytest.mark.parametrize("prune", [True, False])
+def test_held_pods_are_pruned_like_their_stateful_set(plane: ControlPlane, is_in_gap: bool, prune: bool) -> None:
+    def reject_deletion(*arguments: Any) -> None:
+        raise TemporaryError("rejected")
+
+    db = Database(plane)
+    if is_in_gap:
+        db.stop_in_the_gap(REPLACED)
+    else:
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(ChildClient, "_delete", reject_deletion)
+            with pytest.raises(TemporaryError, match="rejected"):
+                db.begin_replacement(REPLACED)
+    db.reconcile(naming([]), Owns(STATEFUL_SET, replace=True, prune=prune))
+    assert (db.uids(POD), db.uids(CLAIM)) == (set() if prune else db.pods, db.claims)
+    assert (saved_revision(db) is None, not db.get().annotations) == (prune, prune)
+
+
+@pytest.mark.parametrize("cascade", [True, False], ids=["a cascade", "doubt"])
+def test_held_pods_in_another_namespace_go_with_their_owner_only_after_a_cascade(
+    plane: ControlPlane, caplog: pytest.LogCaptureFixture, cascade: bool
+) -> None:
+    def step(new: Json, **options: Any) -> Any:
+        outside = new | {"metadata": {"name": "b", "namespace": db.namespace}}
+        owner.reconcile(naming([outside]), Owns(STATEFUL_SET, replace=True, namespaces=[db.namespace]), **options)
+        return next((each for each in db.all(STATEFUL_SET) if each.name == "b"), None)
+
+    def pods() -> set[str]:
+        return db.uids(POD) - db.pods
+
+    db = Database(plane)
+    owner = App(
+        plane.client, plane.client.resource("v1", "Namespace").create({"metadata": {"generateName": "a-"}}).name
+    )
+    eventually(lambda: step(manifest(replicas=1)) and pods(), "the pod exists", interval=0.1)
+    replaced = manifest(replicas=1, podManagementPolicy="Parallel")
+    eventually(lambda: (stored := step(replaced)) is None or stored.deletion_timestamp, "it is deleted", interval=0.1)
+    eventually(lambda: len(db.all(STATEFUL_SET)) == 1, "the StatefulSet is gone")
+    owner.client.resource(APP).delete(owner.key)
+    step(replaced, cascade=cascade)
+    assert (owner.get(), len(pods()), "ChildrenKept" in caplog.text) == (None, 0 if cascade else 1, not cascade)
+
+
+def test_an_edit_that_is_reverted_in_the_gap_is_not_carried_out(plane: ControlPlane) -> None:
+    db = Database(plane)
+    db.stop_in_the_gap(manifest(podManagementPolicy="Parallel", ordinals={"start": 1}))
+    db.edit(APP, {"spec": {"reverted": True}})
+    db.roll_out(manifest())
+    assert (db.uids(POD), db.uids(CLAIM)) == (db.pods, db.claims)
+
+
+def test_after_an_edit_in_the_gap_the_fields_that_the_manifest_has_dropped_are_still_removed(
+    plane: ControlPlane,
+) -> None:
+    db = Database(plane)
+    db.roll_out(manifest(revisionHistoryLimit=3))
+    db.stop_in_the_gap(manifest(podManagementPolicy="Parallel", revisionHistoryLimit=4))
+    db.edit(APP, {"spec": {"edited": True}})
+    db.roll_out(REPLACED)
+    spec = db.get(STATEFUL_SET)["spec"]
+    assert (spec["podManagementPolicy"], spec["revisionHistoryLimit"], db.uids(POD)) == ("Parallel", 10, db.pods)
+
+
+@pytest.mark.parametrize("is_replaced", [True, False], ids=["a successor", "for orphaned pods"])
+def test_an_owner_that_is_orphaned_just_before_the_creation_loses_no_claim(
+    plane: ControlPlane, monkeypatch: pytest.MonkeyPatch, is_replaced: bool
+) -> None:
+    def orphan_and_apply(resource: Any, *arguments: Any, **options: Any) -> Any:
+        db.client.resource(MAP).delete(db.key, propagation="Orphan")
+        eventually(lambda: not any(each.name == "a" for each in db.all(MAP)), "the owner is gone")
+        created.append(apply(resource, *arguments, **options))
+        return created[-1]
+
+    db, apply, created = Database(plane, MAP), Resource.apply, list[Any]()
+    if is_replaced:
+        db.stop_in_the_gap(REPLACED)
+    else:
+        db.client.resource(STATEFUL_SET).delete(db.key, propagation="Orphan")
+        eventually(lambda: db.get(STATEFUL_SET) is None, "the StatefulSet is gone")
+    monkeypatch.setattr(Resource, "apply", orphan_and_apply)
+    with pytest.raises(Cancelled):
+        db.step(REPLACED)
+    assert [each["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] for each in created] == ["Retain"]
+    eventually(lambda: db.get(STATEFUL_SET) is None, "the garbage collector has deleted the StatefulSet")
+    assert db.uids(CLAIM) == db.claims
+
+
+def test_a_claim_that_no_replica_uses_is_not_enlarged(plane: ControlPlane) -> None:
+    db, claims = Database(plane), plane.client.resource(CLAIM)
+    metadata = {"name": "data-a-2", "namespace": db.namespace, "annotations": {PAUSED: "true"}}
+    claims.create(claim() | {"metadata": metadata})  # a resize of a paused claim would raise
+    assert "has to be bound" in db.step(manifest(claim(size="2Gi")))["message"]

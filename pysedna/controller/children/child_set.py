@@ -22,6 +22,7 @@ from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.order import CRD, Wave, defined_kind, wave_of, waves
 from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.children.pause import is_paused
+from pysedna.controller.children.propagation import Policy
 from pysedna.controller.children.pruner import Pruner
 from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.result import Child, Children, Outcome, first_unready
@@ -123,9 +124,14 @@ class ChildSet:
                     rules.after_prune(of_kind)
 
     def forget_all(self) -> None:
-        """Remove the pruned children (such as completed Jobs) from the annotations of an owner that has opted out."""
+        """Clean up the records (such as that of completed Jobs) in the annotations of an owner that has opted out."""
         for rules, _ in self._record_keepers():
             rules.after_prune(())
+
+    def after_deletion(self, seen: Policy | None) -> None:
+        """See `KindRules.after_deletion`. `seen` is what the events of the owner have proved."""
+        for rules, _ in self._record_keepers():
+            rules.after_deletion(lambda: self.pruner.is_cascade(seen))
 
     def _record_keepers(self) -> Iterator[tuple[KindRules, list[Outcome]]]:
         """Yield the rules and the outcomes of each special kind that has a desired child or a record in the owner."""

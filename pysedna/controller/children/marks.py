@@ -27,6 +27,7 @@ COMPLETED = "completed.pysedna.io/"  # and the name of a reconciler: an annotati
 PROPAGATION = "pysedna.io/deletion"  # an annotation of the owner, see `propagation`
 PAUSED = "pysedna.io/paused"  # set by users, see `pause`. It counts as a mark so that it is never copied to a child
 SECRETS = "secrets.pysedna.io/"  # and the name of a reconciler: an annotation of the owner, see `kinds.secret`
+REPLACING = "replacing.pysedna.io/"  # likewise, see `kinds.stateful_set.succession`
 HELD_FOR = "pysedna.io/held-for"  # a label of a pod, see `kinds.stateful_set.pods`
 WHEN_DELETED = "pysedna.io/when-deleted"  # an annotation of a StatefulSet, see `kinds.stateful_set.succession`
 REQUESTED_SIZE = "pysedna.io/requested-size"  # an annotation of a claim, see `kinds.stateful_set.claims`
@@ -206,7 +207,7 @@ def has_marks(obj: Object) -> bool:
 
 
 def _is_mark(name: str) -> bool:
-    return name in _MARKS or name.startswith((COMPLETED, SECRETS))
+    return name in _MARKS or name.startswith((COMPLETED, SECRETS, REPLACING))
 
 
 def _written_for(child: Object) -> ObjectKey | None:

@@ -101,6 +101,11 @@ class Pruner:
             if self.policy is None and self._engine.has_opted_out(self._owner.obj):
                 self.may_delete_outside = not propagation.raise_doubt(self._read_witnesses(children))
 
+    def is_cascade(self, seen: Policy | None) -> bool:
+        """Whether the deletion of the owner is proved to cascade, even if `find_policy` had no reason to find out."""
+        witnesses = self._read_witnesses(self._engine.kinds.stored(self._owner.latest))
+        return (self.policy or propagation.decide(self._owner.latest, witnesses, seen)) == "Cascade"
+
     def is_orphaned(self, child: Stored) -> bool:
         """Whether `child` outlives its owner because of the way in which the owner was deleted, or may have been."""
         owner = self._owner.latest

@@ -60,6 +60,8 @@ class Finalization:
         self._pruner.find_policy(seen, outcomes)  # the function may have created a child
         self._pruner.finalize(outcomes)
         if (child := self._pruner.waits_for) is None:
+            if self._owner.latest.is_deleted:
+                self._children.after_deletion(seen)
             return None
         if child in self._children.paused():
             return status.not_ready(child, Readiness("InProgress", "it is paused, so the deletion waits"))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from typing import ClassVar, NamedTuple
 
 from informers import Json, Object
@@ -115,3 +115,9 @@ class KindRules:
 
     def after_prune(self, outcomes: Collection[Outcome]) -> None:
         """Update the record when all children of this kind are pruned, except for those of `outcomes`."""
+
+    def after_deletion(self, is_cascade: Callable[[], bool]) -> None:
+        """Clean up what the record names, when the children of a deleted owner have been dealt with.
+
+        :param is_cascade: returns whether the deletion is proved to cascade. It may send requests
+        """

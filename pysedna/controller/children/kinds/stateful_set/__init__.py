@@ -11,13 +11,23 @@ This module sends the requests. All state is in the cluster, and each step can b
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from itertools import count
 
-from informers import ApiError, ConflictError, Json, LabelSelector, NotFoundError, Object, ObjectKey, kind_of
+from informers import (
+    ApiError,
+    ConflictError,
+    GroupVersionKind,
+    Json,
+    LabelSelector,
+    NotFoundError,
+    Object,
+    ObjectKey,
+    kind_of,
+)
 from informers.kinds import POD
 from pysedna.controller.children import changes, plan
 from pysedna.controller.children.client import ChildClient
@@ -26,15 +36,18 @@ from pysedna.controller.children.kinds.rules import KindRules, OtherRequests, Po
 from pysedna.controller.children.kinds.stateful_set import claims, pods, succession
 from pysedna.controller.children.kinds.stateful_set.claims import CLAIM
 from pysedna.controller.children.kinds.stateful_set.succession import REVISION
-from pysedna.controller.children.marks import DIGEST, HELD_FOR, ChildId
+from pysedna.controller.children.marks import DIGEST, HELD_FOR, REPLACING, ChildId
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.replacement import Replacement
+from pysedna.controller.children.result import Outcome
+from pysedna.controller.children.retention import Retention, retention
 from pysedna.controller.errors import ControllerError, TemporaryError
 from pysedna.controller.loop.caches import get_live
 from pysedna.controller.loop.watches import Owns
 
+STATEFUL_SET = GroupVersionKind("apps/v1", "StatefulSet")
 # Pods and claims are not watched, and not every change of them shows in the status of their StatefulSet. So we poll
 # while we wait for them, less and less often.
 _FIRST_POLL, _LONGEST_POLL = 1.0, 30.0  # seconds
@@ -45,12 +58,17 @@ class StatefulSetRules(KindRules):
     """See the description of this package."""
 
     needs_current_view = True  # outdated replicas would delete pods, and perhaps their claims
+    record_prefix = REPLACING
 
     def __init__(self, client: ChildClient) -> None:
         super().__init__(client)
         self._memory, self._dry_run = client.memory, client.owner.attempt.dry_run
         self._previewed: dict[ChildId, Json] = {}  # in a dry run, the successors
-        self._desired_specs: dict[ChildId, Json] = {}  # of the saved successors that this reconcile creates
+
+    @staticmethod
+    def annotates_owner(owns: Owns) -> bool:
+        """See `KindRules`."""
+        return owns.replace
 
     @staticmethod
     def other_requests(owns: Owns) -> list[OtherRequests]:
@@ -83,7 +101,8 @@ class StatefulSetRules(KindRules):
         write = super().next_write(child, stored)
         if write is None or stored is None or write.takes or child.read or is_paused(stored):
             return write
-        if disown := succession.disown(self._owner.latest, child, stored, self._desired_specs.get(child.id)):
+        if succession.is_inheriting(stored):
+            disown = succession.disown(self._owner.latest, child, stored, self._saved(child.id.key))
             return replace(disown, last=not self._dry_run)  # a preview includes the next reconcile
         return write
 
@@ -108,7 +127,9 @@ class StatefulSetRules(KindRules):
             self._detach_claims(stored)
             self._forget_predecessor(stored)
             revision = ChildId(REVISION.group, REVISION.kind, succession.revision_key(stored.key))
-            self._client.send(REVISION, revision, succession.saving(self._owner.latest, child, stored, new))
+            saving = succession.saving(self._owner.latest, child, stored, new)
+            self._record(stored.key, is_replaced=True)
+            self._client.send(REVISION, revision, saving)
         for pod in self._pods(stored.key, LabelSelector.from_dict(old["spec"]["selector"])):
             self._client.change(pod, partial(pods.hold, self._owner.latest, stored))
 
@@ -122,12 +143,13 @@ class StatefulSetRules(KindRules):
         if child.id in self._previewed:
             return replace(creation, body=plan.with_version(self._previewed[child.id], plan.ONLY_IF_ABSENT))
         body, name, has_moved = creation.body, child.id.key.name, False
-        if not body.get("spec", {}).get("selector"):
+        if not (desired_spec := body.get("spec", {})).get("selector"):
             return creation  # the server will reject it
-        if saved := self._saved(child):
-            body = self._first_creatable(child, succession.choices(body, saved.predecessor, saved.successor))
-            if body["spec"] is saved.successor["spec"]:
-                self._desired_specs[child.id] = saved.desired_spec
+        if saved := self._saved(child.id.key):
+            if self._dry_run:
+                raise ControllerError(f"{child.id} is in the middle of a replacement")
+            body = self._first_creatable(child, succession.choices(self._owner.latest, body, saved))
+            desired_spec = saved.desired_spec
             has_moved = pods.ordinals(body["spec"]).start != pods.ordinals(saved.predecessor["spec"]).start
         spec = body["spec"]
         candidates = self._pods(child.id.key, LabelSelector.from_dict(spec["selector"]))
@@ -137,22 +159,28 @@ class StatefulSetRules(KindRules):
         candidates += self._client.resource(POD).iterate(
             namespace=child.id.key.namespace, label_selector=_POD_OF_ANY_SET, metadata_only=True
         )
+        adopted = pods.replicas_to_adopt(name, spec, candidates)
         # If the user has moved the range of ordinals, more replicas would add pods that are in neither range.
-        replicas = max(spec.get("replicas", 1), 0 if has_moved else pods.replicas_to_adopt(name, spec, candidates))
-        if self._dry_run and "replicas" in spec:
-            return creation  # a preview shows the StatefulSet as it will be after the next reconcile
-        if not saved and replicas == spec.get("replicas", 1):
-            return creation
-        body = body | {"spec": spec | {"replicas": replicas}}
-        return replace(creation, body=body) if self._dry_run else succession.inheriting(creation, body)
+        if not has_moved and adopted > spec.get("replicas", 1):
+            body = body | {"spec": spec | {"replicas": adopted}}
+        if self._dry_run:  # a preview shows the StatefulSet as it will be after the next reconcile
+            return creation if "replicas" in spec else replace(creation, body=body)
+        if saved or adopted:
+            self._owner.check_alive()
+            body = succession.retaining_claims(body, desired_spec) if child.owns.update else body
+        return succession.inheriting(creation, body) if saved or body is not creation.body else creation
 
-    def _saved(self, child: Desired) -> succession.Saved | None:
-        if not child.owns.replace:
+    def _saved(self, key: ObjectKey) -> succession.Saved | None:
+        if key not in self._recorded():
             return None
-        revision = get_live(self._client.resource(REVISION), succession.revision_key(child.id.key))
-        if (saved := succession.saved_in(revision, self._owner.latest)) and self._dry_run:
-            raise ControllerError(f"{child.id} is in the middle of a replacement")
-        return saved
+        revision = get_live(self._client.resource(REVISION), succession.revision_key(key))
+        return succession.saved_in(revision, self._owner.latest)
+
+    def _recorded(self) -> set[ObjectKey]:
+        return succession.recorded(self._owner.obj, self._owner.engine.name)
+
+    def _record(self, key: ObjectKey, *, is_replaced: bool) -> None:
+        self._owner.update(partial(succession.recording, self._owner.engine.name, key, is_replaced))
 
     def _first_creatable(self, child: Desired, choices: list[Json]) -> Json:
         """Return the first choice that admission accepts. Its rules may have changed since the deletion."""
@@ -238,7 +266,10 @@ class StatefulSetRules(KindRules):
         self._correct_status(stored)
         self._forget_predecessor(stored)
         self._client.change(stored, partial(succession.restore_policy, child))
-        return self._release_pods(stored) or self._pod_in_the_way(stored.key, stored.to_dict()["spec"])
+        if waiting := self._release_pods(stored):
+            return waiting
+        self._record(stored.key, is_replaced=False)
+        return self._pod_in_the_way(stored.key, stored.to_dict()["spec"])
 
     def _release_pods(self, stored: Object) -> str:
         """Release the held pods that `stored` has adopted, delete the misfits, and describe a pod that is left."""
@@ -291,6 +322,49 @@ class StatefulSetRules(KindRules):
             raise TemporaryError(
                 f"{CLAIM.kind} {claim.key} cannot grow to {claims.storage(template)}: {error}"
             ) from error
+
+    # Replacements that get no successor
+
+    def after_prune(self, outcomes: Collection[Outcome]) -> None:
+        """Prune the held pods of the StatefulSets that are no longer desired, if those would have been pruned."""
+        for key in sorted(self._recorded() - {outcome.id.key for outcome in outcomes}):
+            self._abandon(key, [Retention.PRUNE], "its StatefulSet is no longer desired")
+
+    def after_deletion(self, is_cascade: Callable[[], bool]) -> None:
+        """Delete the held pods in other namespaces, of which the garbage collector does not know."""
+        for key in sorted(self._recorded()):
+            if self._owner.latest.can_be_referenced(key.namespace):
+                continue
+            if is_cascade():
+                self._abandon(key, [Retention.PRUNE, Retention.WITH_OWNER], "its owner is being deleted")
+            else:
+                message = f"kept the pods of StatefulSet {key}, which was being replaced. Delete them by hand"
+                self._owner.warn("ChildrenKept", f"{message} if they are no longer needed")
+
+    def _abandon(self, key: ObjectKey, deletable: Collection[Retention], cause: str) -> None:
+        """Delete what a replacement has left, if the retention of the StatefulSet is among `deletable`."""
+        kinds = self._owner.engine.kinds
+        if (
+            STATEFUL_SET not in kinds
+            or not kinds[STATEFUL_SET].owns.replace
+            or not kinds[STATEFUL_SET].cache.covers(key)
+        ):
+            return
+        stored = get_live(self._client.resource(STATEFUL_SET), key)
+        if stored is not None and stored.deletion_timestamp is None:
+            return  # pruning has spared it, so its pods stay too
+        saved = self._saved(key)
+        annotations = saved.predecessor["metadata"]["annotations"] if saved else {}
+        child = ChildId(STATEFUL_SET.group, STATEFUL_SET.kind, key)
+        if retention(child, kinds[STATEFUL_SET].owns, annotations) not in deletable:
+            return
+        # The author of the owner can edit the record, so the record alone does not prove that the pods are ours.
+        held = self._pods(key, f"{HELD_FOR}={key.name}")
+        for pod in (pod for pod in held if saved or self._owner.latest.is_referenced_by(pod)):
+            self._client.change(pod, partial(pods.abandon, cause))
+        if saved and (revision := get_live(self._client.resource(REVISION), succession.revision_key(key))):
+            self._client.change(revision, lambda current: plan.deletion(current, cause))
+        self._record(key, is_replaced=False)
 
     # Reading
 

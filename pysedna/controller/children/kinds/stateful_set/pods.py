@@ -99,6 +99,11 @@ def let_go(owner: Owner, spec: Json, pod: Object) -> Write | None:
     return Write("patch", body, "released", "its StatefulSet has adopted it") if pod.controller else None
 
 
+def abandon(cause: str, pod: Object) -> Write | None:
+    """Return the deletion of a held pod whose StatefulSet gets no successor."""
+    return None if pod.deletion_timestamp is not None or is_paused(pod) else deletion(pod, cause)
+
+
 def _holding(pod: Object, references: list[Json], name: str | None) -> Json:
     return {"metadata": {"labels": {marks.HELD_FOR: name}, "ownerReferences": references, **preconditions(pod)}}
 

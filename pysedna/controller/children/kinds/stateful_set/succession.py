@@ -14,19 +14,28 @@ rollout restart``. It is computed before the deletion, because afterwards the fu
 have to guess every field that it copies from the child. Until the successor exists, a ControllerRevision holds it,
 together with the predecessor. An annotation of the owner would not do, because the owner's author could then put any
 field into the pods.
+
+An annotation of the owner does *name* each StatefulSet whose replacement has begun. Without that record, a revision is
+left over from another owner, and is ignored. The record also leads to the held pods if no successor is desired.
 """
 
 from __future__ import annotations
 
+import base64
+import hashlib
+import re
 from dataclasses import replace
 from typing import NamedTuple
+
+import msgspec
 
 from informers import GroupVersionKind, Json, Object, ObjectKey
 from pysedna.controller.children import changes, fields, marks, plan
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.kinds.stateful_set.pods import replacement
-from pysedna.controller.children.marks import Owner
+from pysedna.controller.children.marks import Owner, Relation
 from pysedna.controller.children.plan import Write
+from pysedna.controller.helpers.changes import content_of
 from pysedna.controller.helpers.ownership import owner_reference
 
 REVISION = GroupVersionKind("apps/v1", "ControllerRevision")
@@ -36,15 +45,40 @@ _POLICY = "persistentVolumeClaimRetentionPolicy"
 # The field manager for our changes of the retention policy. If the user undoes the change of the immutable field, these
 # changes then count as drift, and the manifest's policy is restored.
 _MANAGER = "pysedna-replacement"
+_NAME = re.compile(r"[a-z0-9][a-z0-9.-]*")
 _INHERITING = "inheriting"  # in place of the digest, while we still manage fields that the manifest does not have
 
 
 class Saved(NamedTuple):
-    """The content of the ControllerRevision. `desired_spec` is the part of the successor's spec that is ours."""
+    """The content of the ControllerRevision.
+
+    :param desired_spec: the part of the successor's spec that is ours
+    :param owner_digest: of the owner's spec from which the successor was computed
+    """
 
     predecessor: Json
     successor: Json
     desired_spec: Json
+    owner_digest: str
+
+
+def recorded(owner: Object, reconciler: str) -> set[ObjectKey]:
+    """Return the keys of the StatefulSets whose replacement has begun and has not been cleaned up."""
+    entries = (entry.partition("/") for entry in owner.annotations.get(marks.REPLACING + reconciler, "").split())
+    return {
+        ObjectKey(namespace, name)
+        for namespace, _, name in entries
+        if _NAME.fullmatch(namespace) and _NAME.fullmatch(name)
+    }
+
+
+def recording(reconciler: str, key: ObjectKey, is_replaced: bool, owner: Object) -> Json | None:
+    """Return the patch that adds a StatefulSet to the owner's record, or removes it; None if that changes nothing."""
+    keys = recorded(owner, reconciler)
+    if (key in keys) == is_replaced:
+        return None
+    value = " ".join(sorted(map(str, keys ^ {key})))
+    return {"metadata": {"annotations": {marks.REPLACING + reconciler: value or None}}}
 
 
 def obstacle(child: Desired, stored: Object, new_spec: Json) -> str:
@@ -101,28 +135,53 @@ def saving(owner: Owner, child: Desired, stored: Object, new: Json) -> Write:
     metadata: Json = {"name": key.name, "namespace": key.namespace, "resourceVersion": ""}
     if owner.can_be_referenced(key.namespace):
         metadata["ownerReferences"] = [owner_reference(owner.obj, block_owner_deletion=False)]
-    data = Saved(stored.to_dict() | {"status": None}, new, child.manifest["spec"])._asdict()
+    saved = Saved(stored.to_dict() | {"status": None}, new, child.manifest["spec"], _digest(owner))
+    # The data is immutable, and the server compares its bytes. It encodes JSON anew for every patch, so with any nested
+    # JSON even the garbage collector's patch of the metadata could be rejected.
+    data = {"saved": base64.b64encode(msgspec.json.encode(saved)).decode()}
     body = {"metadata": metadata, "revision": stored.generation, "data": data}
     return Write("create", body, "created", "its StatefulSet is about to be replaced")
 
 
 def saved_in(revision: Object | None, owner: Owner) -> Saved | None:
-    """Return what `saving` has stored, unless that was for the child of another owner."""
-    data = revision.to_dict().get("data", {}) if revision is not None else {}
-    saved = Saved(*(data.get(name, {}) for name in Saved._fields))
-    is_ours = saved.predecessor.get("metadata", {}).get("annotations", {}).get(marks.OWNER) == str(owner.obj.key)
-    return saved if is_ours and saved.successor else None
+    """Return what `saving` has stored, unless that is damaged, or was for the child of another owner."""
+    if revision is None:
+        return None
+    try:
+        saved = msgspec.json.decode(base64.b64decode(revision["data"]["saved"]), type=Saved)
+        is_intact = all(each["spec"]["selector"] and _parts(each) for each in (saved.predecessor, saved.successor))
+        is_ours = saved.predecessor["metadata"]["annotations"][marks.OWNER] == str(owner.obj.key)
+    except (ValueError, LookupError, TypeError, AttributeError):
+        return None
+    return saved if is_intact and is_ours else None
 
 
-def choices(body: Json, old: Json, new: Json) -> list[Json]:
-    """Return what may be created in place of the deleted StatefulSet `old`, the best choice first.
+def choices(owner: Owner, body: Json, saved: Saved) -> list[Json]:
+    """Return what may be created in place of a deleted StatefulSet, the best choice first.
 
-    That is the saved successor `new`. The manifest `body` of this reconcile is applied afterwards. But if the user has
-    meanwhile undone a change that would replace the pods, the predecessor comes back instead.
+    That is the saved successor. The manifest `body` of this reconcile may differ from it because the function had to
+    guess, and is applied afterwards. But the user may also have changed the manifest since the deletion. Then the
+    predecessor comes back, so that the outdated successor neither restarts pods nor deletes claims.
     """
+    old, new = saved.predecessor, saved.successor
     was, would = (replacement(Object.from_dict(old), each).outcome for each in (new, body))
-    saved = [old] if (was, would) == ("pods replaced", "pods adopted") else [new, old]
-    return [*(_with_identity_of(body, each) for each in saved), body]
+    is_edited = _digest(owner) != saved.owner_digest and _parts(body) != _parts(new)
+    is_undone = (was, would) == ("pods replaced", "pods adopted")  # as by a rollback of the operator
+    return [*(_with_identity_of(body, each) for each in ([old] if is_edited or is_undone else [new, old])), body]
+
+
+def retaining_claims(body: Json, desired_spec: Json) -> Json:
+    """Return the body of a creation with ``whenDeleted: Retain`` in place of Delete, or else `body` itself.
+
+    If the owner is deleted with ``--cascade=orphan`` just before the creation, the garbage collector deletes the new
+    StatefulSet. With Delete, that would delete the existing claims too. The policy comes back as after `retain_claims`,
+    once `disown` has found that the owner still exists.
+    """
+    if (policy := body["spec"].get(_POLICY, {})).get("whenDeleted") != "Delete":
+        return body
+    suspended = {} if "whenDeleted" in desired_spec.get(_POLICY, {}) else {marks.WHEN_DELETED: "Delete"}
+    metadata = body["metadata"] | {"annotations": body["metadata"]["annotations"] | suspended}
+    return body | {"metadata": metadata, "spec": body["spec"] | {_POLICY: policy | {"whenDeleted": "Retain"}}}
 
 
 def successor(owner: Owner, child: Desired, predecessor: Json) -> Json:
@@ -146,20 +205,37 @@ def inheriting(creation: Write, body: Json) -> Write:
     return replace(creation, body=body | {"metadata": body["metadata"] | {"annotations": annotations}}, last=False)
 
 
-def disown(owner: Owner, child: Desired, stored: Object, desired_spec: Json | None) -> Write | None:
+def is_inheriting(stored: Object) -> bool:
+    """Whether `stored` was created by `inheriting`, and `disown` has not followed yet."""
+    return bool(stored.annotations.get(marks.DIGEST) == _INHERITING)
+
+
+def disown(owner: Owner, child: Desired, stored: Object, saved: Saved | None) -> Write:
     """Return the write that gives up the inherited fields of a new StatefulSet, or our next apply would remove them.
 
     The write also clears the digest, so that the *next* reconcile applies its manifest. This reconcile must not: its
     function has not seen the StatefulSet, and may have guessed the replicas.
-
-    :param desired_spec: the spec of the manifest for which the StatefulSet was computed, if that is an earlier one
     """
-    if stored.annotations.get(marks.DIGEST) != _INHERITING:
-        return None
-    manifest = plan.body_of(owner, child, stored) | ({"spec": desired_spec} if desired_spec else {})
-    entries = fields.restrict(stored.to_dict(), manifest, owner.reconciler)
+    manifest, present, entries = plan.body_of(owner, child, stored), stored.to_dict(), None
+    if saved is not None and _parts(present) == _parts(saved.successor):
+        manifest |= {"spec": saved.desired_spec}
+    elif saved is not None and _parts(present) == _parts(saved.predecessor):
+        entries = saved.predecessor["metadata"].get("managedFields")
+    entries = entries or fields.restrict(present, manifest, owner.reconciler)
     metadata = {"managedFields": entries, "annotations": {marks.DIGEST: ""}, **plan.preconditions(stored)}
-    return Write("patch", {"metadata": metadata}, "reassigned the fields of", "it has inherited some of them")
+    cause = "it has inherited some of them"
+    return Write("patch", {"metadata": metadata}, "reassigned the fields of", cause, takes=Relation.OWN)
+
+
+def _parts(stateful_set: Json) -> str:
+    """Return the digests of the manifest from which a StatefulSet was made."""
+    return str(stateful_set["metadata"].get("annotations", {}).get(marks.PARTS, ""))
+
+
+def _digest(owner: Owner) -> str:
+    """Return a digest of the owner without its metadata and status. A Secret's values must not be hashed."""
+    content = None if owner.obj.kind == "Secret" else content_of(owner.obj)
+    return hashlib.sha256(msgspec.json.encode(content, order="sorted")).hexdigest()[:16]
 
 
 def _with_identity_of(body: Json, saved: Json) -> Json:
