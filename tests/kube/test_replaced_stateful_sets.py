@@ -369,6 +369,18 @@ def test_a_status_that_the_controller_has_carried_over_from_the_predecessor_is_c
     assert db.uids(CLAIM) == db.claims
 
 
+def test_such_a_status_is_also_corrected_without_replace(
+    plane: ControlPlane,
+) -> None:
+    def is_observed() -> bool:
+        db.apply([manifest()])
+        return bool(db.get(STATEFUL_SET)["status"].get("observedGeneration") == 1)
+
+    db = Database(plane)
+    db.edit(STATEFUL_SET, {"status": {"observedGeneration": 7}}, subresource="status")
+    eventually(is_observed, "the controller has written the status again", interval=0.1)
+
+
 def test_a_pod_that_was_orphaned_by_hand_is_not_adopted_under_its_old_dns_name(plane: ControlPlane) -> None:
     db = Database(plane)
     db.client.resource(STATEFUL_SET).delete(db.key, propagation="Orphan")

@@ -73,13 +73,12 @@ class StatefulSetRules(KindRules):
     @staticmethod
     def other_requests(owns: Owns) -> list[OtherRequests]:
         """See `KindRules`."""
-        requests = [OtherRequests(POD, ["list"])]
+        requests = [OtherRequests(POD, ["list"]), OtherRequests(kind_of(owns.kind), ["patch"], "status")]
         if owns.update:
             requests.append(OtherRequests(CLAIM, ["get", "patch"]))
         if owns.replace:
             requests.append(OtherRequests(POD, ["get", "patch", "delete"]))
             requests.append(OtherRequests(REVISION, ["get", "create", "delete"]))
-            requests.append(OtherRequests(kind_of(owns.kind), ["patch"], "status"))
         return requests
 
     @staticmethod
@@ -240,18 +239,19 @@ class StatefulSetRules(KindRules):
 
     def needs_follow_up(self, child: Desired, stored: Object) -> bool:
         """See `KindRules`. After a restart, the pods and claims of each StatefulSet are checked once."""
-        has_work = child.owns.replace or (child.owns.update and "volumeClaimTemplates" in stored["spec"])
-        if not has_work or stored.deletion_timestamp is not None or is_paused(stored):
+        if stored.deletion_timestamp is not None or is_paused(stored):
             return False
-        if child.owns.replace and succession.has_status_of_predecessor(stored):
+        if succession.has_status_of_predecessor(stored):
             return True
-        return self._memory.followed_up.get(child.id) != _state(child, stored)
+        has_work = child.owns.replace or (child.owns.update and "volumeClaimTemplates" in stored["spec"])
+        return has_work and self._memory.followed_up.get(child.id) != _state(child, stored)
 
     def follow_up(self, child: Desired, stored: Object) -> str:
         """Finish a replacement, and resize the claims. Return what `stored` still waits for."""
         self._memory.followed_up.pop(child.id, None)
+        self._correct_status(stored)
         waiting = self._finish_replacement(child, stored) if child.owns.replace else ""
-        is_done, resizing = self._resize_claims(child, stored)
+        is_done, resizing = self._resize_claims(child, stored) if child.owns.update else (True, "")
         if stored.annotations.get(DIGEST) == "" and not child.read:
             waiting = waiting or "it has been created for existing pods, and the next reconcile applies its manifest"
         if waiting or not is_done:
@@ -263,7 +263,6 @@ class StatefulSetRules(KindRules):
 
     def _finish_replacement(self, child: Desired, stored: Object) -> str:
         """Clean up after a replacement that is complete or was called off. Return the pod that we still wait for."""
-        self._correct_status(stored)
         self._forget_predecessor(stored)
         self._client.change(stored, partial(succession.restore_policy, child))
         if waiting := self._release_pods(stored):
