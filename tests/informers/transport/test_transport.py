@@ -94,6 +94,7 @@ def hang(connection, request):
 
 
 def drip_head(connection, request):
+    connection.send(b"HTTP/1.1 200 OK\r\nX-Slow: ")
     while not connection.server.stopping.wait(0.05):
         connection.send(b"H" if not connection.server.stopping.is_set() else b"")
 
