@@ -20,7 +20,7 @@ from informers.rest.decoder import ObjectDecoder
 from informers.rest.discovery import Discovery
 from informers.rest.request import Command, CommandResult, Request, ResourceInfo
 from informers.rest.watch_stream import HttpWatchStream
-from informers.transport.connection import Cancellation
+from informers.transport.exchange import Cancellation
 from informers.transport.transport import Call, Transport
 from workqueue.clock import Deadline
 
@@ -88,21 +88,20 @@ class HttpBackend:
             if error.status != 404:
                 raise
             raise self._not_found(error, request, deadline.left()) from error
-        encoding = stream.headers.get("Content-Encoding", "identity")
+        encoding = stream.header("Content-Encoding", "identity")
         if encoding.lower() not in ("identity", "gzip"):
             self._transport.forget(stream)
             raise MalformedResponseError(
                 f"{self.server}: the watch response is compressed with {encoding}, expected gzip", verb="watch"
             )
-        kind = stream.headers.get("Content-Type", "application/json")
+        kind = stream.header("Content-Type", "application/json")
         if "json" not in kind.lower():
             self._transport.forget(stream)
             raise MalformedResponseError(
                 f"{self.server}: the watch response has content type {kind}, expected JSON", verb="watch"
             )
         return HttpWatchStream(
-            stream.exchange,
-            stream.headers,
+            stream,
             decoder,
             seconds=seconds,
             address=self.server,
@@ -170,6 +169,7 @@ class HttpBackend:
         timeout: float | None,
     ) -> bytes:
         """See `Backend.raw`."""
+        headers = {name.title(): value for name, value in (headers or {}).items()}  # so that they replace ours
         call = Call(method, path, "raw", path, query=query, body=body, headers=headers)
         try:
             return self._transport.call(call, timeout)

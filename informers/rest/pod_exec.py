@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import base64
 import os
-import selectors
 from contextlib import suppress
 from typing import Any
 
@@ -19,13 +18,14 @@ from wsproto.events import BytesMessage, CloseConnection, Event, Ping
 from informers.errors import ApiError, MalformedResponseError
 from informers.redaction import redact
 from informers.rest.request import Command, CommandResult, Request
-from informers.transport.transport import Call, HttpStream, Transport
+from informers.transport.response import Response
+from informers.transport.transport import Call, Transport
 from workqueue.clock import Deadline
 
 _V5, _V4 = "v5.channel.k8s.io", "v4.channel.k8s.io"  # only version 5, since Kubernetes 1.30, can end the input
 _STDIN, _STDOUT, _STDERR, _STATUS, _CLOSE = 0, 1, 2, 3, 255
-_READ_BYTES = _STATUS_BYTES = 1 << 16
-_WRITE_BYTES = 1 << 12  # fits into the buffer of a writable socket
+_STATUS_BYTES = 1 << 16
+_MESSAGE_BYTES = 1 << 12
 
 
 def execute(transport: Transport, request: Request, command: Command, timeout: float | None) -> CommandResult:
@@ -44,7 +44,7 @@ def execute(transport: Transport, request: Request, command: Command, timeout: f
     deadline, output = Deadline(timeout), _Output(command.limit_bytes)
     stream = transport.open(call, timeout)
     try:
-        if (protocol := stream.headers.get("Sec-WebSocket-Protocol")) not in protocols:
+        if (protocol := stream.header("Sec-WebSocket-Protocol")) not in protocols:
             raise MalformedResponseError(f"{transport.server}: expected {_V5}, got the protocol {protocol!r}", **about)
         stream.exchange.set_timeout(deadline.left())
         try:
@@ -99,9 +99,8 @@ class _Output:
 class _Session:
     """The WebSocket of one command, after the handshake."""
 
-    def __init__(self, stream: HttpStream, output: _Output) -> None:
-        self._exchange = stream.exchange
-        self._socket = stream.response.connection.sock
+    def __init__(self, response: Response, output: _Output) -> None:
+        self._response = response
         self._frames = Connection(ConnectionType.CLIENT)
         self._output = output
         self._open = True
@@ -109,41 +108,26 @@ class _Session:
     def run(self, stdin: bytes) -> None:
         """Send the input, and receive until the server closes the connection."""
         if stdin:
-            self._send_input(stdin)
+            starts = range(0, len(stdin), _MESSAGE_BYTES)
+            messages = [bytes([_STDIN]) + stdin[start : start + _MESSAGE_BYTES] for start in starts]
+            self._send(*map(BytesMessage, [*messages, bytes([_CLOSE, _STDIN])]))
         while self._open:
             self._receive()
 
-    def _send_input(self, data: bytes) -> None:
-        """Receive between writes: a command whose output is not read stops reading its input."""
-        messages = (bytes([_STDIN]) + data[start : start + _WRITE_BYTES] for start in range(0, len(data), _WRITE_BYTES))
-        with selectors.DefaultSelector() as selector:
-            selector.register(self._socket, selectors.EVENT_READ | selectors.EVENT_WRITE)
-            while self._open:
-                for _, ready in selector.select(self._exchange.remaining()):
-                    if ready & selectors.EVENT_READ:
-                        self._receive()
-                    elif message := next(messages, None):
-                        self._send(BytesMessage(message))
-                    else:
-                        self._send(BytesMessage(bytes([_CLOSE, _STDIN])))
-                        return
-
-    def _send(self, event: Event) -> None:
-        with suppress(OSError):  # the command may have ended; the next read finds its status, or fails too
-            self._socket.settimeout(self._exchange.remaining())
-            self._socket.sendall(self._frames.send(event))
+    def _send(self, *events: Event) -> None:
+        self._response.connection.send(b"".join(map(self._frames.send, events)))
 
     def _receive(self) -> None:
-        assert self._exchange.reader is not None
         try:
-            data = self._exchange.reader.read1(_READ_BYTES)
+            data = b"".join(self._response.read())
         except ConnectionResetError:  # also after the status, if the server has left input unread
             data = b""
         self._frames.receive_data(data or None)
         for event in self._frames.events():
             if isinstance(event, BytesMessage):
                 self._output.add(event)
-            elif isinstance(event, Ping):
+            # A server that sends pings and reads nothing must not make our replies pile up.
+            elif isinstance(event, Ping) and not self._response.connection.is_sending:
                 self._send(event.response())
             elif isinstance(event, CloseConnection):
                 self._open = False

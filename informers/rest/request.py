@@ -23,7 +23,7 @@ from informers.objects.object import Object
 from informers.objects.selectors import Fields, FieldSelector, Labels, LabelSelector
 from informers.objects.views import plain
 from informers.rest.decoder import ObjectDecoder
-from informers.transport.connection import Cancellation
+from informers.transport.exchange import Cancellation
 from workqueue.clock import validate_delay
 
 _METHODS = {

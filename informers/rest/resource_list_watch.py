@@ -9,7 +9,7 @@ from contextlib import AbstractContextManager
 from informers.list_watch import ListWatch, ObjectList, Outage, Versions, WatchListSupport, WatchStream
 from informers.objects.compression import Compress
 from informers.rest.request import ResourceInfo
-from informers.transport.connection import Cancellation
+from informers.transport.exchange import Cancellation
 
 _PACE = 64 << 10
 """Bytes per second. The size of a list is not known in advance, so a fixed timeout would cut off large ones. A

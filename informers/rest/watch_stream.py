@@ -1,24 +1,22 @@
 """`HttpWatchStream`: the events of a watch over HTTP.
 
-`Lines` splits the received bytes into lines and does no I/O. `HttpWatchStream` reads from the socket's buffer whatever
-has arrived.
+`Lines` splits the received bytes into lines and does no I/O. `HttpWatchStream` reads all that has arrived at
+once, because a batch of events costs much less than each event alone.
 """
 
 from __future__ import annotations
 
 import logging
 import threading
-import time
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 
 from informers.errors import MalformedResponseError
 from informers.key import ObjectKey
 from informers.list_watch import WatchEvent, WatchStream
 from informers.rest.decoder import Malformed, ObjectDecoder
-from informers.transport.chunked import Dechunker
-from informers.transport.connection import Exchange
 from informers.transport.gunzip import Gunzip, is_gzip
+from informers.transport.response import Response
 from workqueue.fork import after_fork
 
 _log = logging.getLogger(__name__)
@@ -80,8 +78,7 @@ class HttpWatchStream(WatchStream):
 
     def __init__(
         self,
-        exchange: Exchange,
-        headers: Mapping[str, str],
+        response: Response,
         decoder: ObjectDecoder,
         *,
         seconds: float | None,
@@ -93,18 +90,13 @@ class HttpWatchStream(WatchStream):
         self.unreadable = 0
         self.last_unreadable = ""
         self.unreadable_keys: set[ObjectKey] = set()
-        self._exchange = exchange
+        self._response = response
         self._decoder = decoder
         self._address = address
         self._resource = resource
         self._failure = failure
         self._finish = finish
-        self._chunks = Dechunker() if headers.get("Transfer-Encoding", "").lower() == "chunked" else None
-        length = headers.get("Content-Length", "") if self._chunks is None else ""
-        # API servers do not send one, but if there is one, the connection may stay open after the body.
-        self._left = int(length) if length.isdecimal() and len(length) < 20 else None
-        self._gunzip = Gunzip() if is_gzip(headers) else None
-        self._received = 0
+        self._gunzip = Gunzip() if is_gzip(response.header("Content-Encoding")) else None
         self._lines = Lines()
         self._ready: deque[bytes] = deque()
         self._lock = threading.Lock()
@@ -112,9 +104,8 @@ class HttpWatchStream(WatchStream):
         self._reading = False
         self._closed = False
         self._finished = False
-        exchange.drain = True  # a batch of events costs much less than each of them alone
         if seconds is not None:
-            exchange.deadline = time.monotonic() + seconds + _GRACE
+            response.exchange.set_timeout(seconds + _GRACE)
         after_fork(self, HttpWatchStream._after_fork)
 
     def _after_fork(self) -> None:
@@ -207,38 +198,24 @@ class HttpWatchStream(WatchStream):
 
     def _read_piece(self) -> bool:
         # Large batches are faster, but a hundred watches that start together should not each need the memory for one.
-        size = min(_SMALLEST_READ + self._received // 32, _LARGEST_READ)
+        size = min(_SMALLEST_READ + self._response.received_bytes // 32, _LARGEST_READ)
         try:
-            pieces = self._receive(size) if self._gunzip is None else self._decompress(self._gunzip, size)
-            self._ready.extend(self._lines.feed(*pieces or ()))
+            pieces = self._response.read(size) if self._gunzip is None else self._decompress(self._gunzip, size)
+            self._ready.extend(self._lines.feed(*pieces))
         except ValueError as error:
             raise MalformedResponseError(f"{self._address}: invalid watch response: {error}", verb="watch") from error
-        return pieces is not None
+        return bool(pieces)
 
-    def _receive(self, size: int) -> list[bytes] | None:
-        """Return up to `size` bytes of the body, or None at its end."""
-        reader = self._exchange.reader
-        if reader is None or reader.closed or self._left == 0 or (self._chunks is not None and self._chunks.finished):
-            return None
-        data = reader.read1(size if self._left is None else min(size, self._left))
-        if not data:
-            return None
-        self._received += len(data)
-        if self._left is not None:
-            self._left -= len(data)
-        return [data] if self._chunks is None else self._chunks.feed(data)
-
-    def _decompress(self, gunzip: Gunzip, size: int) -> list[bytes] | None:
-        """Like `_receive`, for a compressed body."""
+    def _decompress(self, gunzip: Gunzip, size: int) -> list[bytes]:
+        """Like `Response.read`, for a compressed body."""
         while not (data := gunzip.read(size)):
-            if (pieces := self._receive(size)) is None:
-                return None
+            if not (pieces := self._response.read(size)):
+                return []
             gunzip.feed(*pieces)
         return [data]
 
     def _on_end(self) -> None:
-        cut = (self._chunks is not None and not self._chunks.finished) or self._left or self._lines.pending
-        if cut or (self._gunzip is not None and self._gunzip.incomplete):
+        if self._lines.pending or (self._gunzip is not None and self._gunzip.incomplete):
             raise ConnectionResetError("the watch response was truncated")
         self._closed = True
 
@@ -246,7 +223,7 @@ class HttpWatchStream(WatchStream):
         """Close the stream; events that were received but not yet returned are dropped. Never blocks."""
         with self._lock:
             self._closed = True
-            self._exchange.abort()
+            self._response.exchange.abort()
             if not self._reading:
                 self._release()
 

@@ -3,7 +3,7 @@
 The other packages of this project may import the names below. Users import from `informers`.
 """
 
-from informers.transport.connection import Cancellation
+from informers.transport.exchange import Cancellation
 from informers.transport.urgency import urgent
 
 __all__ = ["Cancellation", "urgent"]

@@ -7,51 +7,23 @@ certificates and addresses; `credentials.py` decides when. Certificates are read
 from __future__ import annotations
 
 import os
-import socket
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, Protocol
-from urllib.parse import urlsplit
-
-import urllib3
+from typing import Protocol
 
 from informers.errors import ConfigError, InformersError, TlsError
-from informers.transport.connection import Pool
+from informers.transport.dialer import Server
 from informers.transport.impersonation import Impersonation
-from informers.transport.proxy import Proxy, environment_proxy
+from informers.transport.pool import Pool
+from informers.transport.proxy import environment_proxy
 from informers.transport.tls import Certificates
 from informers.transport.urls import split_url
 
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 _RELOAD_SECONDS = 60.0
 """How long a configuration is used before it is read again, because certificates and tokens are rotated in place."""
-_POOLED_CONNECTIONS = 32
-_TCP_OPTIONS = (
-    ("TCP_NODELAY", 1),
-    ("TCP_KEEPIDLE", 15),
-    ("TCP_KEEPALIVE", 15),  # the name of TCP_KEEPIDLE on macOS
-    ("TCP_KEEPINTVL", 5),
-    ("TCP_KEEPCNT", 3),
-    ("TCP_USER_TIMEOUT", 30_000),  # milliseconds; Linux only
-)
-SOCKET_OPTIONS = [
-    (socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1),
-    *((socket.IPPROTO_TCP, getattr(socket, name), value) for name, value in _TCP_OPTIONS if hasattr(socket, name)),
-]
-
-
-@dataclass(frozen=True)
-class Server:
-    """The settings that a connection pool is created from. `url` contains no password."""
-
-    url: str
-    certificates: Certificates = field(default=Certificates(), repr=False)
-    verify: bool = True
-    proxy: Proxy | None = None
-    tls_server_name: str | None = None
-    disable_compression: bool = False
 
 
 @dataclass(frozen=True)
@@ -130,7 +102,6 @@ def make_endpoint(
     failure: InformersError | None,
     *,
     expires: float | None = None,
-    create_pool: Callable[[Server], urllib3.PoolManager] | None = None,
 ) -> Endpoint:
     """Create the endpoint for a server, with the pool of `previous` if it has the same settings. Raises ConfigError.
 
@@ -143,31 +114,7 @@ def make_endpoint(
     outdated = server.certificates.authority is None and isinstance(failure, TlsError)
     if previous is not None and previous.settings == server and not outdated:
         return replace(previous, headers=lambda: headers, expires=expires)
-    verifies = server.verify and urlsplit(server.url).scheme == "https"
-    fallbacks = server.certificates.fallback_contexts() if verifies else []
-    pool = Pool(server.url, (create_pool or open_pool)(server), fallbacks)
-    return Endpoint(server.url, pool, lambda: headers, expires, server)
-
-
-def open_pool(server: Server) -> urllib3.PoolManager:
-    """Create the connection pool for a server. Raises ConfigError if a certificate is invalid."""
-    options: dict[str, Any] = {"socket_options": SOCKET_OPTIONS, "maxsize": _POOLED_CONNECTIONS}
-    if urlsplit(server.url).scheme == "https":
-        options["ssl_context"] = server.certificates.context(verify=server.verify)
-        options["server_hostname"] = server.tls_server_name
-    if (proxy := server.proxy) is None:
-        return urllib3.PoolManager(**options)
-    scheme, _, address = proxy.url.partition("://")
-    if scheme.startswith("socks"):
-        from urllib3.contrib.socks import SOCKSProxyManager
-
-        if proxy.login:
-            options |= {"username": proxy.login.username, "password": proxy.login.password}
-        return SOCKSProxyManager(f"socks5h://{address}", **options)  # as in Go, the proxy resolves the server's name
-    if scheme == "https":  # as in Go, the TLS settings for the server apply to the proxy too
-        options["proxy_ssl_context"] = server.certificates.context(verify=server.verify)
-        options["proxy_assert_hostname"] = server.tls_server_name
-    return urllib3.ProxyManager(proxy.url, proxy_headers=proxy.headers, **options)
+    return Endpoint(server.url, Pool(server), lambda: headers, expires, server)
 
 
 def read_file(path: str | os.PathLike[str]) -> bytes:
@@ -184,7 +131,7 @@ def bearer(token: str | bytes) -> str:
 
 
 def header(value: str) -> str:
-    """Validate a credential for use in a header. http.client would show it in its error message."""
+    """Return a credential as the value of a header. Raises a ConfigError that does not quote the credential."""
     value = value.strip()  # token files often end with a newline
     if not (value.isascii() and value.isprintable()):
         raise ConfigError("the token contains invalid characters: expected printable ASCII")

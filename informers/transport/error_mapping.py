@@ -1,4 +1,4 @@
-"""Translates the exceptions of sockets, TLS, http.client and urllib3 into the errors of this package.
+"""Translates the exceptions of sockets, TLS, proxies and the HTTP parser into the errors of this package.
 
 Messages name the address and the reason; the original exception is the cause.
 """
@@ -6,12 +6,9 @@ Messages name the address and the reason; the original exception is the cause.
 from __future__ import annotations
 
 import errno
-import http.client
 import socket
 import ssl
 from collections.abc import Iterator
-
-from urllib3 import exceptions as u3
 
 from informers.errors import (
     ConnectionRefused,
@@ -24,7 +21,9 @@ from informers.errors import (
     TransportError,
 )
 from informers.key import ObjectKey
-from informers.transport.connection import Exchange
+from informers.transport.dialer import ProxyError
+from informers.transport.exchange import Exchange
+from informers.transport.http11 import InvalidBody, InvalidResponse
 
 _CUT = (ssl.SSLEOFError, ssl.SSLZeroReturnError)
 """Raised by TLS when the peer closes the connection, even during the handshake; no sign of a certificate problem."""
@@ -43,16 +42,16 @@ def translate(
     """Return the error for `raised`, the exception that ended `exchange`."""
     chain = list(_chain(raised))
     maybe_applied = is_write and exchange.sent and not _is_client_refused(chain)
-    if not isinstance(raised, TransportError) and _is_garbage(chain):
+    if isinstance(raised, InvalidResponse):
         return MalformedResponseError(
-            f"{address}: the server at this address does not speak HTTP: {_text(chain[-1])}",
+            f"{address}: the server at this address does not speak HTTP: {raised}",
             verb=verb,
             resource=resource,
             key=key,
             maybe_applied=maybe_applied,
         )
     child, text = _classify(chain, exchange)
-    proxy = "proxy error: " if any(isinstance(cause, u3.ProxyError) for cause in chain) else ""
+    proxy = "proxy error: " if isinstance(raised, ProxyError) else ""
     return child(
         f"{address}: {proxy}{text}",
         address=address,
@@ -70,49 +69,31 @@ def unexpected_response(status: int, location: str, address: str) -> MalformedRe
 
 
 def _chain(error: BaseException | None) -> Iterator[BaseException]:
-    """Yield the exception and all exceptions it refers to: causes, contexts, and the arguments that urllib3 passes."""
-    seen: set[int] = set()
-    waiting = [error]
-    while waiting:
-        cause = waiting.pop(0)
-        if cause is None or id(cause) in seen:
-            continue
-        seen.add(id(cause))
-        yield cause
-        waiting += [arg for arg in cause.args if isinstance(arg, BaseException)]
-        waiting += [getattr(cause, "original_error", None), cause.__cause__, cause.__context__]
-
-
-def _is_garbage(chain: list[BaseException]) -> bool:
-    """Whether the response was not HTTP. http.client also reports a closed connection as a bad status line."""
-    kinds = (http.client.BadStatusLine, http.client.LineTooLong, http.client.UnknownProtocol, u3.HeaderParsingError)
-    return any(isinstance(cause, kinds) and not isinstance(cause, http.client.RemoteDisconnected) for cause in chain)
+    """Yield the exception and its causes. PySocks keeps the cause in the attribute `socket_err`."""
+    while error is not None:
+        yield error
+        error = error.__cause__ or getattr(error, "socket_err", None)
 
 
 def _classify(chain: list[BaseException], exchange: Exchange) -> tuple[type[TransportError], str]:
-    for cause in chain:
-        if isinstance(cause, u3.NameResolutionError | socket.gaierror):
-            return DnsError, f"cannot resolve the host name: {_text(_last(chain, socket.gaierror))}"
-        if isinstance(cause, ConnectionRefusedError):
-            return ConnectionRefused, "connection refused"
-    if any(_is_timeout(cause) for cause in chain):
+    reason = chain[-1]
+    if lookup := next((cause for cause in chain if isinstance(cause, socket.gaierror)), None):
+        return DnsError, f"cannot resolve the host name: {_text(lookup)}"
+    if isinstance(reason, ConnectionRefusedError):
+        return ConnectionRefused, "connection refused"
+    if isinstance(reason, TimeoutError):
         return RequestTimeout, f"timed out {_stage(exchange)}"
     if not exchange.connected:
-        refused = [cause for cause in chain if isinstance(cause, ssl.SSLError) and not isinstance(cause, _CUT)]
-        if refused:
-            return TlsError, f"TLS handshake failed: {_text(refused[-1])}"
-        cut = [cause for cause in chain if isinstance(cause, (ConnectionError, *_CUT))]
-        if cut:
-            return ConnectionRefused, f"connection lost {_stage(exchange)}: {_text(cut[-1])}"
-        if any(isinstance(cause, u3.SSLError) for cause in chain):
-            return TlsError, f"TLS handshake failed: {_text(_last(chain, u3.SSLError))}"
-        if any(isinstance(cause, OSError) for cause in chain):
-            return ConnectionRefused, f"cannot connect: {_text(_last(chain, OSError))}"
+        if isinstance(reason, (ConnectionError, *_CUT)):
+            return ConnectionRefused, f"connection lost {_stage(exchange)}: {_text(reason)}"
+        if isinstance(reason, ssl.SSLError):
+            return TlsError, f"TLS handshake failed: {_text(reason)}"
+        if isinstance(reason, OSError):
+            return ConnectionRefused, f"cannot connect: {_text(reason)}"
     if _is_client_refused(chain):
-        return TlsError, f"the server rejected the client certificate: {_text(_last(chain, ssl.SSLError))}"
-    resets = (OSError, u3.ProtocolError, http.client.HTTPException, u3.IncompleteRead, ssl.SSLError)
-    if any(isinstance(cause, resets) for cause in chain):
-        return ConnectionReset, f"connection lost {_stage(exchange)}: {_text(chain[-1])}"
+        return TlsError, f"the server rejected the client certificate: {_text(reason)}"
+    if isinstance(reason, OSError | InvalidBody):
+        return ConnectionReset, f"connection lost {_stage(exchange)}: {_text(reason)}"
     return TransportError, f"{type(chain[0]).__name__}: {chain[0]}"
 
 
@@ -125,19 +106,10 @@ def _is_client_refused(chain: list[BaseException]) -> bool:
     return any("_ALERT_" in reason and ("CERTIFICATE" in reason or "UNKNOWN_CA" in reason) for reason in reasons)
 
 
-def _is_timeout(error: BaseException) -> bool:
-    # urllib3's NewConnectionError is a TimeoutError, even for an unreachable host
-    return isinstance(error, TimeoutError | u3.TimeoutError) and not isinstance(error, u3.NewConnectionError)
-
-
 def _stage(exchange: Exchange) -> str:
     if not exchange.sent:
         return "while connecting"
     return "while reading the response" if exchange.answered else "while waiting for the response"
-
-
-def _last(chain: list[BaseException], kind: type[BaseException]) -> BaseException:
-    return next((cause for cause in reversed(chain) if isinstance(cause, kind)), chain[-1])
 
 
 def _text(error: BaseException) -> str:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import io
 import zlib
 from collections import deque
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 
 _GZIP_FORMAT = 16 + zlib.MAX_WBITS
 _PIECE = 64 << 10  # bytes per call of zlib, which copies the input that it has not consumed
@@ -18,9 +18,9 @@ _MAX_BYTES = 256 << 20
 _MAX_RATIO = 100
 
 
-def is_gzip(headers: Mapping[str, str]) -> bool:
-    """Whether the response with these headers is compressed."""
-    return headers.get("Content-Encoding", "").lower() == "gzip"
+def is_gzip(content_encoding: str) -> bool:
+    """Whether a response with this Content-Encoding is compressed with gzip."""
+    return content_encoding.lower() == "gzip"
 
 
 class Gunzip:

@@ -39,7 +39,7 @@ class Impersonation:
         attributes = {"User": self.user, "Uid": self.uid or (), "Group": self.groups}
         attributes |= {f"Extra-{quote(name, safe='')}": values for name, values in self.extra.items()}
         return [
-            (f"Impersonate-{name}", value.encode().decode("latin-1"))  # makes http.client send UTF-8
+            (f"Impersonate-{name}", value.encode().decode("latin-1"))  # headers are sent as Latin-1
             for name, values in attributes.items()
             for value in ([values] if isinstance(values, str) else values)
         ]

@@ -20,7 +20,8 @@ from pathlib import Path
 from typing import Any
 
 from informers.errors import ConfigError, InformersError, YAMLError
-from informers.transport.config import Endpoint, Server, bearer, make_endpoint, read_file
+from informers.transport.config import Endpoint, bearer, make_endpoint, read_file
+from informers.transport.dialer import Server
 from informers.transport.exec_plugin import ExecPlugin, cluster_info
 from informers.transport.impersonation import Impersonation
 from informers.transport.kubeconfig_schema import Cluster, Config, Context, User, decode

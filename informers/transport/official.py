@@ -9,11 +9,10 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
-import urllib3
-
 from informers.errors import InformersError
-from informers.transport.config import SOCKET_OPTIONS, Endpoint, Server, header, make_endpoint, read_file
-from informers.transport.proxy import Proxy
+from informers.transport.config import Endpoint, header, make_endpoint, read_file
+from informers.transport.dialer import SOCKET_OPTIONS, Server
+from informers.transport.proxy import Proxy, is_exempt
 from informers.transport.tls import Certificates
 from informers.transport.urgency import is_urgent
 from informers.transport.urls import split_url
@@ -33,8 +32,6 @@ class ApiClientSource:
     def __init__(self, api_client: ApiClient) -> None:
         self._headers = {name: header(str(value)) for name, value in api_client.default_headers.items()}
         self._configuration = copy.deepcopy(api_client.configuration)
-        if self._configuration.socket_options is None:
-            self._configuration.socket_options = SOCKET_OPTIONS
         self._lock = threading.Lock()
         self._last_headers: Mapping[str, str] | None = None
         after_fork(self, ApiClientSource._after_fork)
@@ -45,27 +42,18 @@ class ApiClientSource:
     def load(self, previous: Endpoint | None = None, failure: InformersError | None = None) -> Endpoint:
         """See `EndpointSource.load`."""
         official: Any = self._configuration
-        url, _ = split_url(official.host, "host")  # without a scheme, urllib3 would send the token in clear text
-        server = Server(url, _certificates(official), official.verify_ssl, tls_server_name=official.tls_server_name)
-        endpoint = make_endpoint(server, None, previous, failure, create_pool=self._pool)
-        return replace(endpoint, headers=self._authorization)
-
-    def _pool(self, server: Server) -> urllib3.PoolManager:
-        """Let the official client create the pool, because its configuration has more settings than `Server`."""
-        from kubernetes.client.rest import RESTClientObject
-
-        official: Any = copy.copy(self._configuration)
-        if official.proxy:
-            proxy = Proxy.parse(official.proxy if "://" in official.proxy else f"http://{official.proxy}", "proxy")
-            if proxy.url.startswith("http"):  # the official client would drop the login
-                official.proxy, official.proxy_headers = proxy.url, proxy.headers | (official.proxy_headers or {})
-        pool: urllib3.PoolManager = RESTClientObject(official).pool_manager
-        options = pool.connection_pool_kw
-        options |= {"ca_certs": None, "cert_file": None, "key_file": None}
-        if urlsplit(server.url).scheme == "https":
-            options["ssl_context"] = server.certificates.context(verify=server.verify)
-            options["ca_cert_data"] = server.certificates.authority
-        return pool
+        url, _ = split_url(official.host, "host")  # a host without a scheme would get the token in clear text
+        name = official.assert_hostname  # the name that the certificate must have, or False for any
+        server = Server(
+            url,
+            _certificates(official),
+            official.verify_ssl,
+            _proxy(official, url),
+            name if isinstance(name, str) else official.tls_server_name,
+            verify_name=name is not False,
+            socket_options=SOCKET_OPTIONS if official.socket_options is None else official.socket_options,
+        )
+        return replace(make_endpoint(server, None, previous, failure), headers=self._authorization)
 
     def _authorization(self) -> Mapping[str, str]:
         # The hook changes the configuration in place, and may take long to refresh the token.
@@ -79,6 +67,17 @@ class ApiClientSource:
         found = [setting for setting in settings.values() if setting["in"] == "header" and setting["value"]]
         self._last_headers = {**self._headers, **{setting["key"]: header(setting["value"]) for setting in found}}
         return self._last_headers
+
+
+def _proxy(configuration: Any, url: str) -> Proxy | None:
+    """Return the proxy that an official configuration has for the server at `url`."""
+    if not (address := configuration.proxy):
+        return None
+    proxy = Proxy.parse(address if "://" in address else f"http://{address}", "proxy")
+    if is_exempt(url, configuration.no_proxy or ""):
+        return None
+    context = getattr(configuration, "proxy_ssl_context", None)  # new in release 37
+    return replace(proxy, extra_headers=configuration.proxy_headers or {}, tls_context=context)
 
 
 def _certificates(configuration: Any) -> Certificates:

@@ -8,14 +8,15 @@ from __future__ import annotations
 
 import base64
 import json
+from contextlib import closing
 from typing import Any
-from urllib.parse import quote_plus, urlencode
-
-import urllib3
+from urllib.parse import quote_plus, urlencode, urlsplit, urlunsplit
 
 from informers.errors import ConfigError
-from informers.transport.config import Server, open_pool
+from informers.transport.dialer import Server
+from informers.transport.exchange import Exchange
 from informers.transport.kubeconfig_schema import Section
+from informers.transport.pool import Pool
 from informers.transport.proxy import environment_proxy
 from informers.transport.tls import Certificates
 from informers.transport.urls import Login, split_url
@@ -76,20 +77,25 @@ def _request(
 ) -> tuple[int, dict[str, Any]]:
     """Send a GET, or a POST of `form`. Return the status, and the JSON object of a successful response."""
     address, _ = split_url(url, "oidc: token_endpoint")
-    method, body = ("POST", urlencode(form)) if form else ("GET", None)
+    method, body = ("POST", urlencode(form).encode()) if form else ("GET", None)
     headers = {"Content-Type": "application/x-www-form-urlencoded"} if form else {}
     if login:
         headers["Authorization"] = login.authorization
+    parts = urlsplit(url)
+    origin = address.removesuffix(parts.path.rstrip("/"))
+    target = urlunsplit(("", "", parts.path or "/", parts.query, ""))
+    exchange, content = Exchange(None), b""
+    exchange.set_timeout(_TIMEOUT)
     try:
         with (
-            open_pool(Server(address, certificates, proxy=environment_proxy(address))) as pool,
-            pool.urlopen(
-                method, url, body=body, headers=headers, timeout=_TIMEOUT, retries=False, preload_content=False
-            ) as response,
+            closing(Pool(Server(origin, certificates, proxy=environment_proxy(address)))) as pool,
+            closing(pool.send(exchange, method, target, headers.items(), body)) as response,
         ):
-            content = response.read(_LONGEST_RESPONSE)
+            for portion in response:
+                if len(content := content + portion) > _LONGEST_RESPONSE:
+                    break
         return response.status, dict(json.loads(content)) if response.status == 200 else {}
-    except urllib3.exceptions.HTTPError as error:
+    except OSError as error:
         raise ConfigError(f"oidc: {address}: {error}") from None
     except (ValueError, TypeError):
         raise ConfigError(f"oidc: {address}: expected a JSON object") from None

@@ -8,8 +8,10 @@ from __future__ import annotations
 
 import os
 import re
+import ssl
+from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from typing import Self
 from urllib.parse import urlsplit
@@ -23,10 +25,12 @@ _HOST_AND_PORT = re.compile(r"(\[.*\]|[^:]*):(\d*)")
 
 @dataclass(frozen=True, slots=True)
 class Proxy:
-    """The URL of a proxy, and the login that it requires."""
+    """The URL of a proxy, and the login that it requires. Only the official client configures the other fields."""
 
     url: str
     login: Login | None = None
+    extra_headers: Mapping[str, str] = field(default_factory=dict, repr=False)
+    tls_context: ssl.SSLContext | None = None
 
     @classmethod
     def parse(cls, url: str, setting: str) -> Self:
@@ -39,16 +43,16 @@ class Proxy:
     @property
     def headers(self) -> dict[str, str]:
         """The headers for an HTTP or HTTPS proxy."""
-        return {"Proxy-Authorization": self.login.authorization} if self.login else {}
+        login = {"Proxy-Authorization": self.login.authorization} if self.login else {}
+        return {**login, **self.extra_headers}
 
 
 def environment_proxy(url: str) -> Proxy | None:
     """Return the proxy that $HTTPS_PROXY or $HTTP_PROXY, and $NO_PROXY, choose for a server. Raises ConfigError."""
     server = urlsplit(url)
     name = f"{server.scheme.upper()}_PROXY"
-    port = server.port or (443 if server.scheme == "https" else 80)
     proxy = _getenv(name)
-    if not proxy or _is_direct(server.hostname or "", port, _getenv("NO_PROXY")):
+    if not proxy or server.hostname == "localhost" or is_exempt(url, f"127.0.0.0/8,::1,{_getenv('NO_PROXY')}"):
         return None
     if name == "HTTP_PROXY" and os.environ.get("REQUEST_METHOD"):
         raise ConfigError("$HTTP_PROXY is not allowed in a CGI program, where a request can set it")
@@ -59,9 +63,11 @@ def _getenv(name: str) -> str:
     return os.environ.get(name) or os.environ.get(name.lower(), "")
 
 
-def _is_direct(host: str, port: int, no_proxy: str) -> bool:
-    entries = ["127.0.0.0/8", "::1", *no_proxy.lower().split(",")]
-    return host == "localhost" or any(_matches(entry.strip(), host, port) for entry in entries)
+def is_exempt(url: str, no_proxy: str) -> bool:
+    """Whether a list like that of $NO_PROXY covers the server at `url`."""
+    server = urlsplit(url)
+    port = server.port or (443 if server.scheme == "https" else 80)
+    return any(_matches(entry.strip(), server.hostname or "", port) for entry in no_proxy.lower().split(","))
 
 
 def _matches(entry: str, host: str, port: int) -> bool:

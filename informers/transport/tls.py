@@ -1,12 +1,11 @@
 """`Certificates`: creates TLS contexts from certificates in memory.
 
-urllib3 opens the certificate files for each new connection; if they are deleted or replaced, a working client can no
-longer connect. Here they are read once, when the configuration is loaded.
+The certificate files are read once, when the configuration is loaded. If they were read for each new connection, a
+working client could no longer connect after they have been deleted or replaced.
 """
 
 from __future__ import annotations
 
-import errno
 import os
 import re
 import ssl
@@ -15,7 +14,7 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
-from typing import Any, Self
+from typing import Self
 
 from urllib3.util.ssl_ import create_urllib3_context
 
@@ -47,7 +46,7 @@ class Certificates:
     def context(self, *, verify: bool) -> ssl.SSLContext:
         """Create a context for all connections to one server. Raises ConfigError if a certificate is invalid."""
         context = create_urllib3_context(cert_reqs=ssl.CERT_REQUIRED if verify else ssl.CERT_NONE)
-        context.sslsocket_class = _TlsSocket
+        context.set_alpn_protocols(["http/1.1"])
         # Verify as Go does, on every Python: older clusters lack extensions that RFC 5280 requires, and any certificate
         # can be trusted, not only a root.
         context.verify_flags = context.verify_flags & ~ssl.VERIFY_X509_STRICT | ssl.VERIFY_X509_PARTIAL_CHAIN
@@ -116,29 +115,3 @@ def _as_file(content: bytes) -> Iterator[str]:
 def _refuse_password() -> str:
     """Replaces OpenSSL's callback, which would prompt for the password on the terminal."""
     raise ConfigError("client-key: encrypted keys are not supported; use a key without a password")
-
-
-class _TlsSocket(ssl.SSLSocket):
-    """The sockets of all TLS connections."""
-
-    def settimeout(self, value: float | None) -> None:
-        """Set the timeout, up to 0.2% (at most 50 ms) too long, so that the next call can usually be skipped.
-
-        Each is a system call that releases the GIL, and a request makes four with almost the same value.
-        """
-        if value:
-            current, slack = self.gettimeout(), min(value / 500, 0.05)
-            if current is not None and value <= current <= value + slack:
-                return
-            value += slack / 2
-        super().settimeout(value)
-
-    def getpeername(self) -> Any:
-        """Close the plain socket if the peer has reset the connection before the handshake, unlike the base class."""
-        try:
-            return super().getpeername()
-        except OSError as error:
-            if error.errno != errno.ENOTCONN or self._sslobj is not None:  # type: ignore[attr-defined]
-                raise
-            self.close()
-            raise ConnectionResetError(errno.ECONNRESET, "Connection reset by peer") from error

@@ -1,6 +1,6 @@
 """`Transport`: sends HTTP requests, each with one total deadline.
 
-The retries and redirects of urllib3 are off. A request is retried within its deadline if the server asks for it (429,
+Redirects are not followed. A request is retried within its deadline if the server asks for it (429,
 or 503 with Retry-After; both mean that it was not processed), unless the caller has its own backoff, as informers do.
 It is retried once if it failed with 401 or could not connect, and reloading the configuration returned other
 credentials, certificates or another address. Each attempt is reported to `on_request`. Failures below HTTP become a
@@ -23,7 +23,6 @@ from typing import Any
 from urllib.parse import urlencode
 
 import msgspec
-import urllib3
 
 from informers.errors import (
     ApiError,
@@ -43,11 +42,13 @@ from informers.key import ObjectKey
 from informers.redaction import is_secret_path, redact, redact_secret_message, redact_status, redact_url
 from informers.support.tracing import start_request_span
 from informers.transport.config import Endpoint, EndpointSource
-from informers.transport.connection import Cancellation, Exchange
 from informers.transport.credentials import Credentials
 from informers.transport.error_mapping import translate, unexpected_response
+from informers.transport.exchange import Cancellation, Exchange
 from informers.transport.gunzip import gunzip, is_gzip
+from informers.transport.http11 import InvalidBody, InvalidResponse
 from informers.transport.impersonation import Impersonation
+from informers.transport.response import Response
 from informers.transport.server_warnings import parse_warnings, warning_logger
 from informers.transport.urgency import is_urgent
 from workqueue.clock import Clock, MonotonicClock
@@ -60,7 +61,6 @@ _MIN_RETRY_WAIT = 0.1
 _LONGEST_RETRY_WAIT = 86_400.0  # one day; a header may ask for any time
 _CANCELLATION_POLL = 0.25
 _LONGEST_ERROR_PAGE = 65_536
-_GZIP_READ = 8 << 10  # bytes; about 25 pods
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,15 +104,6 @@ class RequestTrace:
     error: str = ""
     sent_bytes: int = 0
     received_bytes: int = 0
-
-
-@dataclass(slots=True)
-class HttpStream:
-    """A response whose body the caller reads from `exchange.reader`. Pass it to `Transport.forget` afterwards."""
-
-    exchange: Exchange
-    response: Any
-    headers: Mapping[str, str]
 
 
 class Transport:
@@ -169,20 +160,20 @@ class Transport:
         assert isinstance(answer, bytes)
         return answer
 
-    def open(self, call: Call, timeout: float | None) -> HttpStream:
-        """Send a request and read the response headers, within `timeout` seconds. The body has no deadline unless the
-        caller sets one.
+    def open(self, call: Call, timeout: float | None) -> Response:
+        """Send a request and read the response headers, within `timeout` seconds. Pass the response to `forget` later.
+
+        The body has no deadline, unless the caller sets one in the response's exchange.
         """
         answer = self._perform(call, timeout, stream=True)
-        assert isinstance(answer, HttpStream)
+        assert isinstance(answer, Response)
         return answer
 
-    def forget(self, stream: HttpStream) -> None:
-        """Close the connection of a stream that has ended."""
+    def forget(self, response: Response) -> None:
+        """Close the connection of a response from `open`."""
         with self._condition:
-            self._in_flight.discard(stream.exchange)
-        stream.exchange.detach()
-        stream.response.close()
+            self._in_flight.discard(response.exchange)
+        response.close()
 
     @contextmanager
     def cancel_scope(self, cancellation: Cancellation) -> Iterator[None]:
@@ -222,7 +213,7 @@ class Transport:
 
     # --- one call: attempts
 
-    def _perform(self, call: Call, timeout: float | None, *, stream: bool) -> bytes | HttpStream:
+    def _perform(self, call: Call, timeout: float | None, *, stream: bool) -> bytes | Response:
         deadline = None if timeout is None else time.monotonic() + timeout
         renewed = False
         attempt = 0
@@ -289,7 +280,7 @@ class Transport:
 
     def _attempt(
         self, endpoint: Endpoint, call: Call, deadline: float | None, attempt: int, *, stream: bool
-    ) -> bytes | HttpStream:
+    ) -> bytes | Response:
         exchange = Exchange(deadline)
         with self._condition:
             self._check_open()
@@ -301,22 +292,19 @@ class Transport:
         if span := start_request_span(call.method, endpoint.server, call.path, attempt):
             call = replace(call, headers={**span.headers, **(call.headers or {})})
         started = time.monotonic()
-        status: int | None = None
-        received = 0
+        response: Response | None = None
         error: Exception | None = None
         kept = False
         try:
-            response = self._send(endpoint, exchange, call, target)
+            response = endpoint.pool.send(exchange, call.method, target, self._headers_for(endpoint, call), call.body)
             exchange.answered = True
-            status = response.status
-            self._report_warnings(endpoint, call, exchange.warnings)
-            if stream and status == (101 if call.upgrade else 200):
+            self._report_warnings(endpoint, call, response.warnings)
+            if stream and response.status == (101 if call.upgrade else 200):
                 kept = True
                 exchange.deadline = None
-                return HttpStream(exchange, response, response.headers)
-            body = self._read(exchange, call, response)
-            received = response.tell()
-            if 200 <= status < 300 and not stream:
+                return response
+            body = b"" if response.status == 101 else self._read(call, response)
+            if 200 <= response.status < 300 and not stream:
                 return body
             raise _refusal(endpoint, call, response, body, self.server)
         except InformersError as raised:
@@ -329,37 +317,30 @@ class Transport:
             if cancellation is not None:
                 cancellation.discard(exchange)
             if not kept:
-                exchange.detach()
+                if response is not None:
+                    response.release()
                 with self._condition:
                     self._in_flight.discard(exchange)
+            status, received = (None, 0) if response is None else (response.status, response.received_bytes)
             if span:
                 span.end(status, error)  # for a watch, when its headers have arrived
             self._trace(call, endpoint.server + target, attempt, time.monotonic() - started, status, error, received)
-            error = None  # its traceback refers to this frame, and so to the response and its connection
+            error = None  # its traceback refers to this frame, and so to the response
 
-    def _send(self, endpoint: Endpoint, exchange: Exchange, call: Call, target: str) -> Any:
+    def _headers_for(self, endpoint: Endpoint, call: Call) -> list[tuple[str, str]]:
         encoding = "identity" if endpoint.settings and endpoint.settings.disable_compression else "gzip"
-        headers: Any = {**self._headers, **endpoint.headers(), "Accept-Encoding": encoding, **(call.headers or {})}
-        if impersonation := self._impersonation or endpoint.impersonation:
-            headers = urllib3.HTTPHeaderDict(headers)  # names repeat, which a dict cannot represent
-            headers.extend(impersonation.headers())
-        return endpoint.pool.send(exchange, call.method, target, headers, call.body)
+        headers = {**self._headers, **endpoint.headers(), "Accept-Encoding": encoding, **(call.headers or {})}
+        impersonation = self._impersonation or endpoint.impersonation
+        return [*headers.items(), *(impersonation.headers() if impersonation else ())]
 
-    def _read(self, exchange: Exchange, call: Call, response: Any) -> bytes:
+    def _read(self, call: Call, response: Response) -> bytes:
+        """Return the body. The start of a compressed list is decompressed while the server still encodes the rest."""
+        if not is_gzip(response.header("Content-Encoding")):
+            return response.read_all()
         try:
-            body: bytes = self._read_gzip(call, response) if is_gzip(response.headers) else response.read()
-        except BaseException:
-            exchange.detach()
-            response.close()
+            return gunzip(response)
+        except (InvalidBody, InvalidResponse):
             raise
-        exchange.detach()  # before the pool can hand the connection to another request
-        response.release_conn()
-        return body
-
-    def _read_gzip(self, call: Call, response: Any) -> bytes:
-        """Decompress the start of a list while the server is still encoding the rest."""
-        try:
-            return gunzip(iter(partial(response.read, _GZIP_READ), b""))
         except ValueError as error:
             raise MalformedResponseError(
                 f"{self.server}: {error}",
@@ -432,14 +413,14 @@ def _redact_response(endpoint: Endpoint, call: Call, text: str) -> str:
     return redact(text, tokens)
 
 
-def _refusal(endpoint: Endpoint, call: Call, response: Any, body: bytes, server: str) -> RequestError:
+def _refusal(endpoint: Endpoint, call: Call, response: Response, body: bytes, server: str) -> RequestError:
     """Return the error for an unsuccessful response."""
-    status: int = response.status
+    status = response.status
     if status < 400:
-        error = unexpected_response(status, redact_url(response.headers.get("Location", "")), server)
+        error = unexpected_response(status, redact_url(response.header("Location")), server)
         error.verb, error.resource, error.key, error.maybe_applied = call.verb, call.resource, call.key, call.is_write
         return error
-    retry_after = _retry_after(response.headers.get("Retry-After", ""), time.time())
+    retry_after = _retry_after(response.header("Retry-After"), time.time())
     refused = status < 500 or (status == 503 and retry_after is not None)
     return ApiError.from_status(
         _status_body(body, status, response.reason, partial(_redact_response, endpoint, call)),

@@ -1,6 +1,6 @@
 """`split_url`: validates the URL of a server or proxy, and separates it from the password that it may contain.
 
-Only URLs without a password are passed on, so no message of this package or of urllib3 can show one.
+Only URLs without a password are passed on, so no message can show one.
 """
 
 from __future__ import annotations

@@ -9,8 +9,7 @@ from tests.support.threads import Threads
 
 MODULES = (
     "informers.rest.wait_until",
-    "informers.rest.watch_stream",
-    "informers.transport.connection",
+    "informers.transport.exchange",
     "informers.transport.transport",
     "workqueue.clock",
 )

@@ -6,12 +6,12 @@ import threading
 import time
 
 import pytest
-import urllib3
 
 from informers.errors import ConfigError, ConnectionRefused, TlsError, UnauthorizedError
 from informers.transport.config import Endpoint
-from informers.transport.connection import Pool
 from informers.transport.credentials import Credentials
+from informers.transport.dialer import Server
+from informers.transport.pool import Pool
 
 REFUSED = UnauthorizedError("who are you", status=401)
 UNREACHABLE = ConnectionRefused("connection refused")
@@ -31,7 +31,7 @@ class Tokens:
         self.tokens = [*tokens]
         self.loads = 0
         self._expires_after = expires_after
-        self._pool = Pool("http://server", urllib3.PoolManager())
+        self._pool = Pool(Server("http://server"))
 
     def load(self, previous=None, failure=None) -> Endpoint:
         self.loads += 1

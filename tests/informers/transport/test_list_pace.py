@@ -8,7 +8,7 @@ from collections import deque
 import pytest
 
 from informers import ReflectorConfig, RequestTimeout, SyncTimeout
-from informers.transport.connection import Exchange
+from informers.transport.exchange import Exchange
 from tests.support.waiting import eventually
 
 PAGED = ReflectorConfig(watch_list=False, page_size=0)

@@ -3,11 +3,12 @@
 import subprocess
 import sys
 import traceback
+from contextlib import nullcontext
 
 import pytest
 from kubernetes.client import ApiClient, Configuration
 
-from informers import Client, ConfigError, UnauthorizedError
+from informers import Client, ConfigError, TlsError, UnauthorizedError
 
 
 def from_official(**settings):
@@ -66,3 +67,23 @@ def test_an_invalid_url_is_refused_without_its_password(settings):
     with pytest.raises(ConfigError, match="invalid URL") as caught:
         from_official(**settings)
     assert "hunter2" not in "".join(traceback.format_exception(caught.value))
+
+
+def test_its_proxy_gets_its_headers_unless_no_proxy_covers_the_server(serve):
+    proxy, server = serve(answer), serve(answer)
+    for no_proxy in ("other.invalid", "127.0.0.0/8"):
+        settings = {"proxy": proxy.url, "proxy_headers": {"X-Team": "edge"}, "no_proxy": no_proxy}
+        with from_official(host=server.url, **settings) as client:
+            client.raw("GET", "/x")
+    assert [(each.path, each.headers["x-team"]) for each in proxy.asked] == [(f"{server.url}/x", "edge")]
+    assert [each.path for each in server.asked] == ["/x"]
+
+
+@pytest.mark.parametrize(("name", "is_accepted"), [(None, False), ("other", False), ("127.0.0.1", True), (False, True)])
+def test_assert_hostname_decides_which_name_the_certificate_needs(serve, server_tls, certificates, name, is_accepted):
+    host = f"https://localhost:{serve(answer, tls=server_tls).port}"
+    with (
+        from_official(host=host, ssl_ca_cert=str(certificates / "ca.crt"), assert_hostname=name) as client,
+        nullcontext() if is_accepted else pytest.raises(TlsError, match="mismatch"),
+    ):
+        client.raw("GET", "/x")

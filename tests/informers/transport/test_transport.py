@@ -23,7 +23,7 @@ from informers import (
     TransportError,
 )
 from informers.errors import UnauthorizedError
-from informers.transport.connection import Exchange
+from informers.transport.exchange import Exchange
 
 POD = {"metadata": {"name": "a", "namespace": "ns"}}
 STORED = {"apiVersion": "v1", "kind": "Pod", "metadata": {**POD["metadata"], "uid": "u", "resourceVersion": "1"}}

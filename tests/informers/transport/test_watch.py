@@ -22,7 +22,6 @@ from informers import (
     TransportError,
 )
 from informers.rest.watch_stream import Lines
-from informers.transport.chunked import Dechunker
 
 
 def line(kind="ADDED", name="a", version="1", **extra):
@@ -232,28 +231,9 @@ def test_a_metadata_only_watch_requests_metadata(serve, connect):
     assert "as=PartialObjectMetadata;" in server.asked[-1].headers["accept"]
 
 
-def chunked(payload, sizes):
-    at, found = 0, b""
-    for size in sizes:
-        piece, at = payload[at : at + size], at + size
-        if piece:
-            found += f"{len(piece):x}".encode() + b";ext=1\r\n" + piece + b"\r\n"
-    return found + b"0\r\n\r\n"
-
-
 def pieces_of(data, cuts):
     places = sorted({min(cut, len(data)) for cut in cuts} | {0, len(data)})
     return [data[start:end] for start, end in itertools.pairwise(places)]
-
-
-@given(st.binary(max_size=200), st.lists(st.integers(1, 50), max_size=20), st.lists(st.integers(0, 400), max_size=12))
-def test_chunks_are_decoded_however_the_data_is_split(payload, sizes, cuts):
-    sizes = [*sizes, len(payload) + 1]
-    decoder = Dechunker()
-    found = [piece for data in pieces_of(chunked(payload, sizes), cuts) for piece in decoder.feed(data)]
-    assert b"".join(found) == payload
-    assert all(found)
-    assert decoder.finished
 
 
 @given(

@@ -499,7 +499,6 @@ def no_name_server(monkeypatch):
     monkeypatch.setattr(socket, "getaddrinfo", getaddrinfo)
 
 
-@pytest.mark.filterwarnings("ignore::urllib3.exceptions.InsecureRequestWarning")
 def test_the_client_behaves_as_in_the_table_and_shows_no_secret(case, peer, caplog, no_name_server):
     caplog.set_level(logging.DEBUG)
     shown = []

@@ -1,0 +1,104 @@
+"""`Pool`: sends requests to one server, and keeps the connections for the next requests."""
+
+from __future__ import annotations
+
+import weakref
+from collections.abc import Iterable
+from contextlib import suppress
+
+from informers.transport.connection import Connection
+from informers.transport.dialer import Dialer, Server
+from informers.transport.exchange import Exchange
+from informers.transport.http11 import encode_request
+from informers.transport.response import Response
+from informers.transport.urgency import is_urgent
+from workqueue.fork import after_fork
+
+_MAX_IDLE = 32
+
+
+class Pool:
+    """The connections to `server`. Thread-safe. The constructor raises ConfigError if a certificate is invalid."""
+
+    def __init__(self, server: Server) -> None:
+        self._dialer = Dialer(server)
+        address = self._dialer.address
+        self._prefix, self._headers = address.path, [("Host", address.authority)]
+        if server.proxy is not None and self._dialer.is_forwarded:
+            self._prefix = f"http://{address.authority}{address.path}"
+            self._headers += server.proxy.headers.items()
+        # Urgent requests have their own connections. Other requests leave connections idle for long, and a load
+        # balancer may drop those silently, so that each costs a whole timeout.
+        self._idle, self._idle_for_urgent = _IdleConnections(), _IdleConnections()
+        after_fork(self, Pool.reset)
+
+    def send(
+        self, exchange: Exchange, method: str, target: str, headers: Iterable[tuple[str, str]], body: bytes | None
+    ) -> Response:
+        """Send a request for a path with its query, and wait for the headers of the response.
+
+        The caller has to release or close the response. Nothing is retried, and no redirect is followed.
+        """
+        request = encode_request(method, self._prefix + target, [*self._headers, *headers], body)
+        exchange.remaining()
+        idle = self._idle_for_urgent if is_urgent() else self._idle
+        connection = idle.take() or self._dialer.connect(exchange)
+        try:
+            exchange.attach(connection.socket)
+            exchange.connected = True
+            exchange.remaining()
+            exchange.sent = True
+            connection.send(request)
+            return Response(exchange, connection, method, idle.put)
+        except BaseException:
+            exchange.detach()
+            connection.close()
+            raise
+
+    def reset(self) -> None:
+        """Use new connections from now on. A connection that is in use is closed when its request ends."""
+        old = self._idle, self._idle_for_urgent
+        self._idle, self._idle_for_urgent = _IdleConnections(), _IdleConnections()
+        for idle in old:
+            idle.close()
+
+    def close(self) -> None:
+        """Close the idle connections now, and the others when their requests end."""
+        self._idle.close()
+        self._idle_for_urgent.close()
+
+
+class _IdleConnections:
+    """A stack, so that the connection that was used last is used next. It has no lock that a fork could leave held."""
+
+    def __init__(self) -> None:
+        self._connections: list[Connection] = []
+        self._capacity = _MAX_IDLE
+        weakref.finalize(self, _trim, self._connections, 0)  # for a client that is never closed
+
+    def take(self) -> Connection | None:
+        """Return a connection that the server has not closed, or None."""
+        while True:
+            try:
+                connection = self._connections.pop()
+            except IndexError:
+                return None
+            if connection.is_idle():
+                return connection
+            connection.close()
+
+    def put(self, connection: Connection) -> None:
+        self._connections.append(connection)
+        if len(self._connections) > self._capacity:
+            _trim(self._connections, self._capacity)
+
+    def close(self) -> None:
+        self._capacity = 0
+        _trim(self._connections, 0)
+
+
+def _trim(connections: list[Connection], capacity: int) -> None:
+    """Close the oldest connections, until only `capacity` are left."""
+    with suppress(IndexError):  # another thread has taken the last one
+        while len(connections) > capacity:
+            connections.pop(0).close()

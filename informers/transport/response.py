@@ -1,0 +1,69 @@
+"""`Response`: reads the response to one request from a connection. Requests, watches and commands all use it."""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Callable, Iterator
+
+from informers.transport.connection import READ_BYTES, Connection
+from informers.transport.exchange import Exchange
+from informers.transport.http11 import ResponseParser
+
+
+class Response:
+    """Waits for the status and the headers. Reading raises what `Connection.receive` and `ResponseParser.feed` raise.
+
+    :param method: that of the request, which has been passed to `connection` already
+    :param reuse: takes the connection back if it can carry another request
+    """
+
+    def __init__(
+        self, exchange: Exchange, connection: Connection, method: str, reuse: Callable[[Connection], None]
+    ) -> None:
+        parser = self._parser = ResponseParser(method)
+        self._pieces: list[bytes] = []
+        while not parser.status:
+            self._pieces = parser.feed(connection.receive(exchange))
+        self.exchange, self.connection = exchange, connection
+        self.status, self.reason, self.warnings = parser.status, parser.reason, parser.warnings
+        self.header = parser.header
+        """See `ResponseParser.header`."""
+        self.received_bytes = 0
+        """How much of the body has been read."""
+        self._reuse = reuse
+
+    def read(self, size: int = READ_BYTES) -> list[bytes]:
+        """Wait for more of the body, and return what has arrived, up to about `size` bytes. Empty at the end."""
+        pieces, self._pieces = self._pieces, []
+        while not (count := sum(map(len, pieces))):
+            if self._parser.is_complete:
+                return []
+            pieces = self._parser.feed(self.connection.receive(self.exchange, size))
+        self.received_bytes += count
+        return pieces
+
+    def __iter__(self) -> Iterator[bytes]:
+        """Yield the rest of the body, in the portions in which it arrives."""
+        while pieces := self.read():
+            yield b"".join(pieces)
+
+    def read_all(self) -> bytes:
+        """Return the rest of the body."""
+        if self._parser.is_complete:
+            return b"".join(self.read())
+        with io.BytesIO() as body:  # grows in place; joining all portions would need the memory twice
+            body.writelines(self)
+            return body.getvalue()
+
+    def release(self) -> None:
+        """Return the connection to its pool if the response is complete, and close it otherwise. Call it only once."""
+        if self._parser.is_complete and self._parser.keeps_alive and not self.connection.is_sending:
+            self.exchange.detach()  # first, so that a late abort cannot hit the next request on this connection
+            self._reuse(self.connection)
+        else:
+            self.close()
+
+    def close(self) -> None:
+        """Close the connection, instead of calling `release`. Idempotent."""
+        self.exchange.detach()
+        self.connection.close()
