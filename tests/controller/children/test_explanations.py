@@ -100,9 +100,11 @@ def test_a_manifest_that_changes_in_every_reconcile_is_slowed_down(subresource: 
         context.apply_children([child(MAP, data={"number": number}, immutable=replace)])
 
     with Programs(FakeClient(kinds=[definition(subresource=subresource)])) as programs:
-        App(programs.client)
+        app = App(programs.client)
         programs.start(APP, reconcile, owns=[Owns(MAP, replace=replace)])
-        programs.settle()
+        for number in range(3):  # neither the creation nor the first update causes a reconcile
+            app.edit(APP, {"metadata": {"labels": {"event": str(number)}}})
+            programs.settle()
         assert ["changes in every reconcile" in message for message in fights(programs)] == [True]
 
 

@@ -223,15 +223,14 @@ def test_concurrent_reconciles_use_no_pool_threads_if_the_server_has_low_latency
     pool.close(wait=True)
 
 
-@pytest.mark.parametrize("change", ["manifest", "child"])
-def test_a_change_right_after_the_creation_is_not_missed(change: str) -> None:
+def test_a_change_right_after_the_creation_is_not_missed() -> None:
     app, data = App(FakeClient(kinds=[definition()])), {"key": "first"}
 
     def reconcile(_: object, context: Context) -> None:
         is_first = app.get(MAP) is None
         context.apply_children([child(MAP, data=dict(data))])
         if is_first:
-            data.update(key="second") if change == "manifest" else app.edit(MAP, {"data": {"key": "edited"}})
+            app.edit(MAP, {"data": {"key": "edited"}})
 
     with Programs(cast(FakeClient, app.client)) as programs:
         programs.start(APP, reconcile, owns=[MAP])

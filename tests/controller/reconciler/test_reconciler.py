@@ -155,15 +155,13 @@ def test_two_children_and_a_status_take_three_requests_and_none_after_a_restart(
 
 
 @pytest.mark.parametrize("cluster", ["embedded"], indirect=True)  # a real server may force a relist of a new CRD
-def test_a_new_object_is_reconciled_once_more_for_its_child_but_not_for_its_status(world: World) -> None:
+def test_a_new_object_is_not_reconciled_again_for_its_child_or_its_status(world: World) -> None:
     world.start(applying(lambda size: [child(MAP)]), MAP)
     world.status()
-    eventually(lambda: world.controller.status().runs >= 2)
     world.create(APP, "b", spec={})  # its event follows that of the status of `a`
     world.status("b")
-    eventually(lambda: world.controller.status().runs >= 4)
     world.stop()
-    assert world.controller.status().runs == 4
+    assert world.controller.status().runs == 2
     assert len(world.requests()) == 4, world.requests()
 
 
@@ -512,6 +510,9 @@ def test_a_child_that_changes_in_every_reconcile_is_slowed_down(world: World, mo
     monkeypatch.setattr(fights, "FIRST_DELAY", 3600)
     numbers = map(str, itertools.count(1))
     world.start(applying(lambda size: [child(MAP, data={"number": next(numbers)})] * size), MAP)
+    for runs in (1, 2):  # neither the creation nor the first update causes a reconcile
+        eventually(lambda runs=runs: world.controller.status().runs == runs)
+        world.controller.enqueue(ObjectKey(world.namespace, "a"))
     eventually(lambda: world.controller.status().runs > fights.ROUNDS + 1)
     assert world.get(MAP)["data"] == {"number": str(fights.ROUNDS + 1)}
     assert [event.reason for _, event in world.manager.recent_events()] == ["ChildKeepsChanging"]
