@@ -204,6 +204,7 @@ class Context:
         :raises LookupError: the controller does not watch the kind
         """
         lister = self._reader.cache(kind_of(kind)).informer.lister
+        self._reader.note_read(kind_of(kind))
         if kind_of(kind) == SECRET:
             lister = lister.with_observer(lambda objects: self._reader.seen_secrets.add(SECRET, *objects))
         return lister.typed(kind) if isinstance(kind, type) else lister

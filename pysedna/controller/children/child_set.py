@@ -70,6 +70,7 @@ class ChildSet:
 
     def current(self, kind: tuple[str, str]) -> list[Object]:
         """See `Context.children`."""
+        self._attempt.reader.note_read(kind)
         cached = self._engine.kinds.stored(self.owner.latest, kind)
         found = {child.id: child for child in (*cached, *find_handed_over(self._client, kind))}
         stored = [child for child in found.values() if not self.pruner.is_orphaned(child)]
@@ -104,6 +105,10 @@ class ChildSet:
             rules.after_apply(of_kind, is_complete=self.is_complete)
         self._hand_out([outcome.stored for outcome in outcomes if outcome.stored is not None])
         return Children(outcomes, [*self._failed_writes, *self._failed_deletions()], dry_run=self._attempt.dry_run)
+
+    def needs_another_reconcile(self) -> bool:
+        """See `ChildWriter.needs_another_reconcile`. Call it after the reconcile."""
+        return self._writer.needs_another_reconcile()
 
     def escalate(self) -> None:
         """Raise the first error of the writes that have failed in the last call of `apply`, see `failures`."""

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
+from functools import partial
 
-from informers import ApiError, Json, Object, Resource
+from informers import ApiError, GroupVersionKind, Json, Object, Resource
 from pysedna.controller.children import plan
 from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.memory import Memory
@@ -13,6 +14,7 @@ from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.children.plan import Write
 from pysedna.controller.helpers.ownership import write_checked
 from pysedna.controller.loop.guarded_backend import is_held
+from pysedna.controller.loop.own_versions import ABSENT
 
 _UNWATCHED_SECONDS = 10.0  # between two checks whether a child that is not cached is gone
 
@@ -31,8 +33,11 @@ class ChildClient:
             self._resources[kind] = self._attempt.client.resource(kind).with_managed_fields()
         return self._resources[kind]
 
-    def send(self, kind: tuple[str, str], child: ChildId, write: Write) -> Object | None:
-        """Send one write, and return the child as the server has stored it; None if the child is gone."""
+    def send(self, kind: GroupVersionKind, child: ChildId, write: Write, *, quietly: bool = False) -> Object | None:
+        """Send one write, and return the child as the server has stored it; None if the child is gone.
+
+        :param quietly: if the write is an apply, its event causes no reconcile
+        """
         self.owner.check_not_deleted_meanwhile()
         resource, manager = self.resource(kind), write.manager or self._engine.name
         version = write.body["metadata"]["resourceVersion"]
@@ -45,7 +50,9 @@ class ChildClient:
         else:
             # An apply always rejects unknown fields. Field validation would only add a check for duplicate keys, which
             # we cannot have, and makes the server parse the body twice.
-            stored = resource.apply(write.body, field_manager=manager, force=True, field_validation="Ignore")
+            apply = partial(resource.apply, write.body, field_manager=manager, force=True, field_validation="Ignore")
+            before = version if "uid" in write.body["metadata"] else ABSENT
+            stored = self._engine.kinds.own_versions[kind].write(child.key, before, apply) if quietly else apply()
         if write.method == "delete" or stored is None or stored.resource_version != version:
             self._report(child, write)
         return stored
@@ -59,7 +66,7 @@ class ChildClient:
             planned = decide(current)
             return current if planned is None else self.send(kind, ChildId.of(child), planned)
 
-        kind = child.api_version, child.kind
+        kind = GroupVersionKind(child.api_version, child.kind)
         return write_checked(self.resource(kind), child.key, child, write)
 
     def check_creatable(self, kind: tuple[str, str], body: Json) -> None:

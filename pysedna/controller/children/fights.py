@@ -2,6 +2,9 @@
 
 Either its manifest has a random value or the time in it, so that every reconcile changes it. Or another controller
 undoes our write, at once or an hour later.
+
+A manifest may also change often for good reasons. What sets that apart is a reconcile that finds nothing to write, see
+`Fights.rest`. So the first write for a cause causes no further reconcile, but each repeated write does.
 """
 
 from __future__ import annotations
@@ -43,6 +46,11 @@ class Fights:
             return 0.0
         delay = min(FIRST_DELAY * 2.0 ** min(fight.rounds - ROUNDS, 16), LONGEST_DELAY)
         return max(0.0, fight.time + delay - self._clock.now())
+
+    def is_repeated(self, owner: Owner, child: ChildId, write: Write) -> bool:
+        """Whether an earlier write of `child` for the same cause still counts."""
+        with self._lock:
+            return self._continued(owner, child, write) is not None
 
     def count(self, owner: Owner, child: ChildId, write: Write) -> bool:
         """Count a write. Return whether the delays begin now."""

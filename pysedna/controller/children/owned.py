@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import NamedTuple
 
-from informers import GroupVersionKind, Object, ObjectKey, kind_of
+from informers import Event, GroupVersionKind, Object, ObjectKey, kind_of
 from informers.objects import TRAITS
 from pysedna.controller.children import marks
 from pysedna.controller.children.marks import Owner
@@ -18,6 +19,7 @@ from pysedna.controller.children.order import CRD
 from pysedna.controller.children.pause import pause_changed
 from pysedna.controller.children.retention import Stored
 from pysedna.controller.loop.caches import Cache
+from pysedna.controller.loop.own_versions import OwnVersions
 from pysedna.controller.loop.predicates import all_of, any_of
 from pysedna.controller.loop.watches import Owns, Watch
 
@@ -54,15 +56,26 @@ class OwnedKinds:
     :param owners: the cache of the reconciled kind
     :param adopt: cache the objects without our label too
     :param cache_of: returns the cache for a watch
+    :param enqueue: queues the key of an owner
     """
 
     def __init__(
-        self, reconciler: str, owns: Sequence[Owns], owners: Cache, *, adopt: bool, cache_of: Callable[[Watch], Cache]
+        self,
+        reconciler: str,
+        owns: Sequence[Owns],
+        owners: Cache,
+        *,
+        adopt: bool,
+        cache_of: Callable[[Watch], Cache],
+        enqueue: Callable[[ObjectKey], None],
     ) -> None:
         self._reconciler, self._owners, self._adopt = reconciler, owners, adopt
         self._index = f"children-of-{reconciler}"
+        self._enqueue = enqueue
+        self.own_versions = {kind_of(child.kind): OwnVersions(self._enqueue_owners) for child in owns}
+        """By kind, the writes of children whose events cause no reconcile."""
         self.watches = [*map(self._watch, owns)]
-        self._kinds = {
+        self._kinds: dict[tuple[str, str], OwnedKind] = {
             kind_of(child.kind): OwnedKind(child, cache_of(watch))
             for child, watch in zip(owns, self.watches, strict=True)
         }
@@ -95,7 +108,12 @@ class OwnedKinds:
         selectors = ["" if self._adopt else f"{marks.CONTROLLER}={self._reconciler}", str(child.labels or "")]
         options = child.keywords() | {"labels": ",".join(filter(None, selectors)) or None, "managed_fields": True}
         predicates = [any_of(pause_changed, all_of(*child.predicates))] if child.predicates else []
-        return Watch(child.kind, self._owner_keys, predicates, **options)
+        is_foreign = partial(_is_foreign, self.own_versions[kind_of(child.kind)])
+        return Watch(child.kind, self._owner_keys, [is_foreign, *predicates], **options)
+
+    def _enqueue_owners(self, child: Object) -> None:
+        for key in self._owner_keys(child):
+            self._enqueue(key)
 
     def _owner_keys(self, child: Object) -> list[ObjectKey]:
         keys = [key] if (key := marks.owner_key(child)) else []
@@ -108,11 +126,10 @@ class OwnedKinds:
                 keys += filter(self._owners.has, {ObjectKey(space, reference.name) for space in (child.namespace, "")})
         return keys
 
-    def _cached(self, cache: Cache, owner: Owner) -> Iterator[Object]:
-        for value in (owner.obj.uid, str(owner.obj.key)):
-            # If a namespace has not synced yet, its children will trigger another reconcile later. That is too late for
-            # an owner that is being deleted, so use the lister then, which does not skip such namespaces.
-            yield from (cache.informer.lister if owner.is_deleted else cache).by_index(self._index, value)
+
+def _is_foreign(versions: OwnVersions, event: Event) -> bool:
+    """A predicate that drops the events for our own writes."""
+    return event.new is None or not versions.absorb(event.old, event.new)
 
 
 def _index_values(child: Object) -> list[str]:

@@ -89,7 +89,7 @@ class OwnerHandle:
             current = self.obj
             send = partial(self.resource(client).patch, current.key, body, **options)
             quietly = quietly and body["metadata"].get("resourceVersion") == current.resource_version
-            written = self.engine.own_versions.write(current, send) if quietly else send()
+            written = self.engine.own_versions.write(current.key, current.resource_version, send) if quietly else send()
             self.latest = replace(self.latest, obj=written)
 
     def update(self, plan: Callable[[Object], Json | None], **options: Any) -> bool:

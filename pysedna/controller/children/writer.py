@@ -1,6 +1,11 @@
 """`ChildWriter` plans and sends the writes of one child, until the child is as desired.
 
 If the server refuses a write because the cache was stale, the child is read and the write is planned again.
+
+The response to a write shows the same state as its event. So a reconcile for that event would usually repeat the same
+work, and the final apply of a child is sent *quietly*: its event is dropped. That is not done if the function has read
+the child, or if `fights` has to check whether the child keeps changing. `ChildWriter.needs_another_reconcile` covers
+what turns out only after the write.
 """
 
 from __future__ import annotations
@@ -40,6 +45,14 @@ class ChildWriter:
         self._client, self._owner, self._memory, self._engine = client, client.owner, client.memory, client.owner.engine
         self.seen: set[tuple[str, int]] = set()
         """The uid and generation of the children whose rules have `needs_current_view`, before the function ran."""
+        self._written_quietly: list[ChildId] = []
+        self._has_work_left = False
+
+    def needs_another_reconcile(self) -> bool:
+        """Whether a quiet write has changed something that this reconcile has read, or has left work to do."""
+        return self._has_work_left or any(
+            self._owner.attempt.reader.has_read(*child) for child in self._written_quietly
+        )
 
     def converge(self, desired: Desired, outcome: Outcome, rules: KindRules) -> None:
         """Write a child until it is as desired. `outcome` has its state as far as it is known, and is updated."""
@@ -56,13 +69,16 @@ class ChildWriter:
             fitted = desired if outcome.stored is None else rules.keep_stored_values(desired, outcome.stored)
             if (write := rules.next_write(fitted, outcome.stored)) is None:
                 return
-            if first and (delay := self._memory.fights.delay(self._owner.latest, desired.id, write)):
+            is_repeated = first and self._memory.fights.is_repeated(self._owner.latest, desired.id, write)
+            if is_repeated and (delay := self._memory.fights.delay(self._owner.latest, desired.id, write)):
                 self._owner.delays.append(delay)
                 outcome.waiting, outcome.is_slowed = fights.describe(desired.id, write), True
                 return
+            is_final = write.last and write.method == "apply"
+            quietly = is_final and not is_repeated and not self._owner.attempt.reader.has_read(*desired.id)
             before = outcome.stored
             try:
-                sent, outcome.stored = self._send_or_clear(desired, before, write, rules)
+                sent, outcome.stored = self._send_or_clear(desired, before, write, rules, quietly=quietly)
             except (AlreadyExistsError, ConflictError, NotFoundError) as error:
                 if isinstance(error, NotFoundError) and outcome.stored is None:
                     raise  # its namespace does not exist
@@ -84,8 +100,13 @@ class ChildWriter:
             ):
                 # The write changed nothing: the server only stores our value in another form. That is not a fight.
                 self._memory.fights.rest(desired.id)
-            elif first:
-                self._count(desired.id, write)
+            else:
+                if first:
+                    self._count(desired.id, write)
+                if quietly:
+                    self._written_quietly.append(desired.id)
+                if quietly and before is not None and _has_work_left(desired, outcome.stored, rules):
+                    self._has_work_left = True
             # If an apply leaves no managedFields, the plan would ask for the same apply forever. Stop here.
             if sent.last or (sent.method == "apply" and not _has_managers(outcome.stored)):
                 return
@@ -93,7 +114,7 @@ class ChildWriter:
         raise TemporaryError(f"{desired.id} could not be written, because another client keeps changing it")
 
     def _send_or_clear(
-        self, desired: Desired, stored: Object | None, write: Write, rules: KindRules
+        self, desired: Desired, stored: Object | None, write: Write, rules: KindRules, *, quietly: bool = False
     ) -> tuple[Write, Object | None]:
         """Send `write` or, if it is refused, what clears the way for it. Return which one it was, and the child."""
         if write.takes and stored is not None:
@@ -103,7 +124,7 @@ class ChildWriter:
         if stored is None:
             write = rules.before_creation(desired, write)
         try:
-            return write, self._client.send(desired.kind, desired.id, write)
+            return write, self._client.send(desired.kind, desired.id, write, quietly=quietly and write.last)
         except RequestError as error:
             # A creation that timed out may still succeed, even after the owner is gone. The garbage collector will not
             # delete a child without an owner reference, so remember to look for it.
@@ -156,6 +177,16 @@ class ChildWriter:
     def _count(self, child: ChildId, write: Write) -> None:
         if self._memory.fights.count(self._owner.latest, child, write):
             self._owner.warn("ChildKeepsChanging", fights.describe(child, write))
+
+
+def _has_work_left(desired: Desired, updated: Object | None, rules: KindRules) -> bool:
+    """Whether an update makes another write due. If it has removed a keep annotation, the child needs a reference."""
+    if updated is None:
+        return True
+    try:
+        return rules.next_write(rules.keep_stored_values(desired, updated), updated) is not None
+    except OwnershipConflict:
+        return True
 
 
 def _has_managers(child: Object | None) -> bool:

@@ -32,6 +32,8 @@ from pysedna.controller.loop.watches import CacheOptions
 if TYPE_CHECKING:
     from informers import Client, Resource
 
+_NOTED_KEYS = 1000  # further reads are noted only by their kind, because a task may read new objects for months
+
 
 @dataclass(frozen=True)
 class Cache:
@@ -121,6 +123,15 @@ class CachedReader:
         self._caches = caches
         self.seen_secrets = SeenSecrets()
         self._written: dict[GroupVersionKind, set[ObjectKey | None]] = {}
+        self._read: set[tuple[str, str, ObjectKey | None]] = set()
+
+    def note_read(self, kind: tuple[str, str], key: ObjectKey | None = None) -> None:
+        """Record that the reconcile has asked a cache or the server for an object; without a key, for a whole kind."""
+        self._read.add((kind[0].rpartition("/")[0], kind[1], key if len(self._read) < _NOTED_KEYS else None))
+
+    def has_read(self, group: str, kind: str, key: ObjectKey) -> bool:
+        """Whether a read that was passed to `note_read` included this object, even if it did not exist."""
+        return (group, kind, key) in self._read or (group, kind, None) in self._read
 
     def invalidate(self, kind: GroupVersionKind, key: ObjectKey | None) -> None:
         """Stop answering for an object that the reconcile writes; without a name, for all objects of the kind."""
@@ -129,6 +140,7 @@ class CachedReader:
 
     def get(self, kind: GroupVersionKind, key: ObjectKey, *, for_update: bool = False) -> Object | None:
         """Return the object, or None if it does not exist. `for_update` rules out what a transform has changed."""
+        self.note_read(kind, key)
         if self._written.get(kind, set()).isdisjoint((key, None)):
             for cache in self._with_content(kind):
                 informer = cache.informer
@@ -145,6 +157,7 @@ class CachedReader:
 
     def list(self, kind: GroupVersionKind, namespace: str | None, selector: Labels) -> Sequence[Object]:
         """Return all objects of the namespace that match."""
+        self.note_read(kind)
         namespace = as_namespace(namespace)
         selector = LabelSelector.of(selector)
         if kind not in self._written:

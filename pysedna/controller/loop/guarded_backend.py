@@ -104,12 +104,17 @@ class GuardedBackend:
 
     def call(self, request: Request, timeout: float | None) -> bytes:
         """See `Backend.call`."""
-        if request.is_write:  # first, because a request that fails may still be applied
-            self.reader.invalidate(GroupVersionKind(request.info.api_version, request.info.kind), request.key)
-        with self._writes if request.is_write else nullcontext():
+        kind = GroupVersionKind(request.info.api_version, request.info.kind)
+        if not request.is_write:
+            self.reader.note_read(kind, request.key)
             response = self._backend.call(request, self._admit(timeout, request))
-            self.reader.seen_secrets.add((request.info.api_version, request.info.kind), response)
-            if request.is_write and self._on_write is not None:
+            self.reader.seen_secrets.add(kind, response)
+            return response
+        self.reader.invalidate(kind, request.key)  # first, because a request that fails may still be applied
+        with self._writes:
+            response = self._backend.call(request, self._admit(timeout, request))
+            self.reader.seen_secrets.add(kind, response)
+            if self._on_write is not None:
                 _report_write(request, response, self._on_write)
             return response
 
@@ -117,6 +122,7 @@ class GuardedBackend:
         self, request: Request, decoder: ObjectDecoder, *, timeout: float | None, seconds: float | None
     ) -> WatchStream:
         """See `Backend.watch`. The stream raises `Cancelled` at the deadline of the reconcile."""
+        self.reader.note_read((request.info.api_version, request.info.kind))
         stream = self._backend.watch(request, decoder, timeout=self._admit(timeout, request), seconds=seconds)
         remaining = self._guard.remaining()
         return stream if remaining is None else _ExpiringStream(stream, remaining)
@@ -154,7 +160,9 @@ class GuardedBackend:
         if request is not None and self._guard.log.isEnabledFor(logging.DEBUG):
             kind = f"{request.info.api_version} {request.info.kind}/{request.subresource}".rstrip("/")
             self._guard.log.debug("%s %s %s", request.verb, kind, request.key or request.namespace)
-        return min((limit for limit in (timeout, self._guard.remaining()) if limit is not None), default=None)
+        if (remaining := self._guard.remaining()) is None:
+            return timeout
+        return remaining if timeout is None else min(timeout, remaining)
 
 
 def _report_write(request: Request, response: bytes, on_write: OnWrite) -> None:

@@ -77,15 +77,17 @@ class ObjectReconciler:
         self._cache = cache_of(own)
         self._paused_index = f"{_PAUSED}-{spec.name}"
         self._cache.informer.add_index(self._paused_index, lambda obj: [_PAUSED] if is_paused(obj) else [])
-        kinds = OwnedKinds(spec.name, spec.owns, self._cache, adopt=bool(spec.adopt), cache_of=cache_of)
+        kinds = OwnedKinds(
+            spec.name, spec.owns, self._cache, adopt=bool(spec.adopt), cache_of=cache_of, enqueue=queue.add
+        )
         fields = status.REPORTED_FIELDS if spec.reports_status else ()
-        engine = Engine(spec.name, spec.adopt, kinds, OwnVersions(queue.add), spec.has_opted_out)
+        engine = Engine(spec.name, spec.adopt, kinds, OwnVersions(lambda obj: queue.add(obj.key)), spec.has_opted_out)
         verdicts.selects[spec.name] = self._cache.selects
         self.shared = Shared(spec, engine, ReportedFields(spec.name, fields), verdicts)
         self._records: dict[ObjectKey, Record] = {}
         events = self._events = ObjectEvents(spec, engine.own_versions, own.predicates, self._records, queue, clock)
         self.watches = [replace(own, predicates=[events.should_reconcile], observers=[events.observe]), *kinds.watches]
-        self._clock = clock
+        self._queue, self._clock = queue, clock
         self._lock = threading.Lock()
         # Owners that we finalized after the creation of a child had timed out. That child may still appear, and without
         # an owner reference only we can delete it. The same goes for any late child of an owner that has opted out.
@@ -131,12 +133,14 @@ class ObjectReconciler:
         owner, children, session = self._begin(obj, record, attempt)
         if is_paused(obj):
             return report_pause(owner, children, session, self._events.deletions.get(obj.uid))
-        if not is_finalizing:
-            return Reconciliation(owner, children, session).run()
         try:
-            return Finalization(owner, children, session).run(self._events.deletions.get(obj.uid))
-        # Do this after an error too: the request that removes the finalizer may have timed out but succeeded.
+            if is_finalizing:
+                return Finalization(owner, children, session).run(self._events.deletions.get(obj.uid))
+            return Reconciliation(owner, children, session).run()
         finally:
+            if children.needs_another_reconcile():
+                self._queue.add(key)
+            # Do this after an error too: the request that removes the finalizer may have timed out but succeeded.
             if children.pruner.has_pruned_all or (record.unanswered and children.pruner.may_delete_outside):
                 with self._lock:
                     self._awaiting[obj.key] = obj
@@ -189,7 +193,6 @@ class ObjectReconciler:
         if (record := self._records.get(key)) is not None and (current is None or current.uid != record.uid):
             del self._records[key]
             self.shared.verdicts.forget(record.uid, self.spec.name)
-            self.shared.engine.own_versions.forget(key)
 
     def _delete_late_children(self, key: ObjectKey, current: Object | None, attempt: Attempt) -> None:
         """Delete the children that appeared after we had finalized their owner.

@@ -46,6 +46,10 @@ class Programs(ExitStack):
         _deliver_events(manager)
         self._running.append((manager, controller, self.enter_context(Driver(controller).stepping())))
 
+    def deliver_events(self) -> None:
+        for manager, _, _ in self._running:
+            _deliver_events(manager)
+
     def settle(self, seconds: float = 0.0) -> int:
         """Let `seconds` pass, reconcile until nothing is due, and return the number of reconciles."""
         self.clock.advance(seconds)

@@ -37,7 +37,9 @@ def snapshot(client: FakeClient, owner: Object) -> ChildSet:
         def cache_of(watch: Watch) -> Cache:
             return Cache(MAP, watch, factory.informer(MAP, label_selector=watch.labels, managed_fields=True))
 
-        kinds = OwnedKinds("test", [Owns(MAP)], cache_of(Watch(MAP, own_key)), adopt=False, cache_of=cache_of)
+        kinds = OwnedKinds(
+            "test", [Owns(MAP)], cache_of(Watch(MAP, own_key)), adopt=False, enqueue=lambda key: None, cache_of=cache_of
+        )
         factory.wait_for_sync(timeout=TIMEOUT)
     engine = Engine("test", False, kinds, OwnVersions(lambda key: None), has_opted_out=lambda obj: False)
     return ChildSet(OwnerHandle(owner, engine, Attempt(client)), Memory(owner.uid, FakeClock()))
