@@ -18,6 +18,7 @@ from informers import (
     InformerStopped,
     KeyLike,
     ObjectKey,
+    Reason,
     Registration,
     SharedInformer,
     kind_of,
@@ -28,6 +29,7 @@ from informers.redaction import redact_record
 from informers.support import checked
 from leaderelection import bucket_of
 from pysedna.controller.loop.attempt import Gate
+from pysedna.controller.loop.backlog import Backlog
 from pysedna.controller.loop.caches import Cache
 from pysedna.controller.loop.metrics import ControllerMetrics
 from pysedna.controller.loop.processor import ControllerStatus, Handler, Processor
@@ -169,7 +171,8 @@ class Controller:
     def run(self, stop: threading.Event) -> None:
         """Watch and reconcile until `stop` is set; returns when running reconciles have finished. Call it only once.
 
-        The workers start when it `is_ready`, and the keys for the initial objects of its synced caches are queued.
+        The workers start when it `is_ready`, and has handled the initial events of its own kind. Objects that have
+        changed are reconciled at once. The others wait for the initial events of all watches, see `Backlog`.
 
         :param stop: passed on to each reconcile as `Context.stop`
         """
@@ -180,14 +183,18 @@ class Controller:
                 return
             self.tick()
             self._take_gained()  # the initial events queue their keys
-            initial = []
-            for watch, informer in self.sources:
-                registrations.append(self.register(watch, informer))
-                if informer.has_synced():
-                    initial.append(registrations[-1])
-            if not poll_until(lambda: all(registration.has_synced() for registration in initial), stop):
+            backlog = Backlog(self.queue)
+            # An observer may note facts that every reconcile needs, so its watch comes before the workers too.
+            first = [self.sources[0], *(source for source in self.sources[1:] if source[0].observers)]
+            others = [source for source in self.sources[1:] if not source[0].observers]
+            # Each watch has a thread. If they all started together, they would slow down the one that finds the edits.
+            if not poll_until(self._register_all(first, backlog, registrations), stop):
                 return
+            have_synced = self._register_all(others, backlog, registrations)
             workers = [self._worker(number, stop) for number in range(self._workers)]
+            if not poll_until(have_synced, stop):
+                return
+            backlog.release()
             while not stop.wait(0.25):
                 if self._fatal is not None:
                     stop.set()  # a failure stops the manager anyway, and the other reconciles must end first
@@ -206,13 +213,27 @@ class Controller:
             for worker in workers:
                 worker.join()
 
-    def register(self, watch: Watch, informer: SharedInformer) -> Registration:
+    def _register_all(
+        self, sources: Sequence[tuple[Watch, SharedInformer]], backlog: Backlog, registrations: list[Registration]
+    ) -> Callable[[], bool]:
+        """Register `sources`. Return a test for whether those that have synced have delivered their initial events."""
+        initial = []
+        for watch, informer in sources:
+            has_synced = informer.has_synced()  # otherwise its initial events may come after the first reconciles
+            registrations.append(self.register(watch, informer, backlog if has_synced else None))
+            if has_synced:
+                initial.append(registrations[-1])
+        return lambda: all(registration.has_synced() for registration in initial)
+
+    def register(self, watch: Watch, informer: SharedInformer, backlog: Backlog | None = None) -> Registration:
         """Begin to queue keys for the events of one of the controller's sources. Called by `run`.
 
         :param watch: maps the events to keys
         :param informer: delivers the events
+        :param backlog: may hold back the keys of initial events
         """
-        return informer.add_event_handler(on_event=self._handler(watch, self._is_ours), on_gap=self._requeue_all)
+        handler = self._handler(watch, self._is_ours, backlog)
+        return informer.add_event_handler(on_event=handler, on_gap=self._requeue_all)
 
     def tick(self) -> None:
         """Queue the keys whose resync is due, and notice kinds that were removed. Called by `run`."""
@@ -271,7 +292,7 @@ class Controller:
             _log.debug("%s %s: queued because %s", self.name, key, reason)
             self.queue.add(key, priority=LOW_PRIORITY)
 
-    def _handler(self, watch: Watch, is_wanted: KeyFilter) -> Callable[[Event], None]:
+    def _handler(self, watch: Watch, is_wanted: KeyFilter, backlog: Backlog | None = None) -> Callable[[Event], None]:
         if not (mapped := watch.map is not own_key):
             watch = replace(watch, observers=[*watch.observers, self._observe])
 
@@ -285,6 +306,8 @@ class Controller:
                 _log.debug("%s %s: queued because %s", self.name, key, describe(watch, event))
             if self._event_delay is not None and (delay := self._event_delay(key, event)) > 0:
                 self.queue.add_after(key, delay, priority=priority)
+            elif backlog is not None and event.reason is Reason.INITIAL:
+                backlog.add(key, priority)
             else:
                 self.queue.add(key, priority=priority)
 
