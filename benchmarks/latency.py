@@ -43,6 +43,7 @@ def compare(setting: Setting) -> Table:
     table.caption = f"With the API server {ROUND_TRIP_MS} ms away: time until the status is written"
     table.builds = operators.builds(setting.programs, ROWS)
     table.goals = [Goal(OURS, column, limit, GO) for column, limit in {TWO: 0.9, TEN: 0.5, BURST: 1.0}.items()]
+    table.goals += [Goal(OURS, CPU, 1.0, KOPF), Goal(OURS, CPU, None, GO)]
     setting.cluster.install_crds([CRD])
     try:
         with _delayed(setting) as kubeconfig:

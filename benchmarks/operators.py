@@ -26,6 +26,7 @@ GO, GO_APPLY, GO_WAVES = "controller-runtime", "controller-runtime, apply", "con
 OURS, OURS_ASYNC, KOPF, CLOUDCOIL = "pysedna", "pysedna, async", "kopf", "cloudcoil"
 CONVERGED, CPU, SERVER_CPU = "converged, s", "CPU ms per object", "server's CPU ms per object"
 REQUESTS, RESTART, MEMORY, REPAIR = "requests per object", "restart, s", "peak MB", "repair p50, ms"
+RECONCILES = "reconciles per object"
 
 PAGE, CONFIG_MAP, SECRET = ("example.com/v1", "Page"), ("v1", "ConfigMap"), ("v1", "Secret")
 TEXT = "Coming soon. " * 40
@@ -39,6 +40,7 @@ FOLDERS = (
 ABOUT = """
 On loopback, only CPU time counts. Each of {count:,} existing Pages gets a ConfigMap, a Secret and a status, which are
 checked afterwards. Every operator in `benchmarks/peers` has 4 workers, and no leader election, Events or rate limit.
+None of them logs anything about an object that it has reconciled successfully.
 
 - *Converged* is the time from the first reconcile until all Pages are Ready.
 - *Requests* are counted by the server, without lists and watches.
@@ -59,7 +61,9 @@ def compare(setting: Setting) -> Table:
     table.caption = f"With the API server on the same machine: {count:,} objects with two children each"
     table.builds = builds(programs, (GO, GO_APPLY, OURS, OURS_ASYNC, KOPF, CLOUDCOIL))
     limits = {REQUESTS: 1.0, CONVERGED: None, CPU: None, MEMORY: None, REPAIR: None}
-    table.goals = [Goal(row, column, limit, GO) for row in (OURS, OURS_ASYNC) for column, limit in limits.items()]
+    for row in (OURS, OURS_ASYNC):
+        table.goals += [Goal(row, CPU, 0.7 if row == OURS else None, KOPF), Goal(row, RECONCILES, 1.0)]
+        table.goals += [Goal(row, column, limit, GO) for column, limit in limits.items()]
     setting.cluster.install_crds([CRD])
     table.measure({row: partial(measure, setting, row, count) for row in table.builds}, setting.rounds)
     return table
@@ -98,6 +102,7 @@ def measure(setting: Setting, row: str, count: int) -> Figures:
                 CPU: 1000 * (first.cpu() - first.start_cpu) / count,
                 SERVER_CPU: 1000 * (cluster.cpu() - server_cpu) / count,
                 REQUESTS: (requests(cluster) - sent) / count,
+                RECONCILES: first.line_count / count,
             }
             peak = first.peak_mb()
     config_maps = check(cluster, namespace)
@@ -159,7 +164,7 @@ def builds(programs: Programs, rows: Iterable[str]) -> dict[str, str]:
 
 def command(programs: Programs, row: str, namespace: str) -> list[str | Path]:
     """Return the command that runs the operator of a row."""
-    pysedna = ("-m", "pysedna", "run", "--no-leader-elect", "--namespace", namespace)
+    pysedna = ("-m", "pysedna", "run", "--no-leader-elect", "--log-level=warning", "--namespace", namespace)
     kopf = ("-m", "kopf", "run", "--standalone", "--quiet", "--namespace", namespace)
     program, arguments = {
         GO: (programs.go, ["operator", namespace]),

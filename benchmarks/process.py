@@ -39,6 +39,8 @@ class Process:
         self.started = time.monotonic()
         self.lines: dict[str, float] = {}
         """When each line was first printed."""
+        self.line_count = 0
+        """How many lines it has printed, including repeated ones."""
         self.start_cpu = 0.0
         """The CPU seconds that it had used at its first line."""
         self._process = subprocess.Popen(
@@ -59,6 +61,7 @@ class Process:
         for line in self._process.stdout or ():
             if not self.lines:
                 self.start_cpu = self.cpu()
+            self.line_count += 1
             self.lines.setdefault(line.strip(), time.monotonic())
 
     def proceed(self) -> None:

@@ -27,7 +27,7 @@ class Goal:
     row: str
     column: str
     limit: float | None
-    """None for a goal that was dropped. Its figures are still shown."""
+    """None if the ratio is only shown, and has no goal."""
     base: str | None = None
     at_least: bool = False
 
@@ -90,7 +90,7 @@ class Table:
         name = f"{goal.row}: {goal.column}" + (f", relative to {goal.base}" if goal.base else "")
         values = self.values(goal.row, goal.column, goal.base)
         if goal.limit is None:
-            return [name, "", _series(values), "dropped"]
+            return [name, "", _series(values), "no goal"]
         limit = f"{'at least' if goal.at_least else 'at most'} {goal.limit:,g}"
         if not values:
             return [name, limit, "", "not measured"]

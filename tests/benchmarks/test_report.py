@@ -24,7 +24,7 @@ def last_cells(table: Table) -> list[str]:
         (Goal("ours", "s", 3, "theirs"), ["at most 3", "2.00 / 0.750 / 3.00", "reached"]),
         (Goal("ours", "s", 2, "theirs"), ["at most 2", "2.00 / 0.750 / 3.00", "**2 of 3 rounds**"]),
         (Goal("ours", "s", 10, at_least=True), ["at least 10", "2.00 / 3.00 / 9.00", "**missed**"]),
-        (Goal("ours", "s", None, "theirs"), ["", "2.00 / 0.750 / 3.00", "dropped"]),
+        (Goal("ours", "s", None, "theirs"), ["", "2.00 / 0.750 / 3.00", "no goal"]),
     ],
 )
 def test_a_goal_is_reached_only_if_it_holds_in_every_round(goal: Goal, cells: list[str]) -> None:
