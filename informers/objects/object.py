@@ -153,17 +153,14 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
             raise MalformedObjectError(f"{self!r}: {error}") from error
 
     def __getitem__(self, key: str) -> Any:
-        fields = self._fields()
         try:
-            value = fields[key]
-        except KeyError:
-            return self.source.defaults()[key]
-        if type(value) is msgspec.Raw:
-            try:
-                value = view(_decode_any(value))
-            except BROKEN as error:
-                raise MalformedObjectError(f"{self!r}: {key}: {error}") from error
-            fields[key] = value
+            fields = self.source.cache.fields(self._data, self.source.codec)
+            if key not in fields:
+                return self.source.defaults()[key]
+            if type(value := fields[key]) is msgspec.Raw:
+                value = fields[key] = view(_decode_any(value))
+        except BROKEN as error:
+            raise MalformedObjectError(f"{self!r}: {key}: {error}") from error
         return value
 
     def _names(self) -> dict[str, Any]:
@@ -329,7 +326,7 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
     def _of_metadata(self, name: str, expected: type[S]) -> S | None:
         """Return a field as plain data, which is shared with other readers."""
         value = self["metadata"]._data.get(name)
-        if value is None or isinstance(value, expected):
+        if value is None or type(value) is expected:
             return value
         raise MalformedObjectError(f"{self!r}: metadata.{name} has the wrong type: {brief_repr(value)}")
 

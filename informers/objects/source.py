@@ -42,8 +42,10 @@ class FieldCache:
         `data` is its JSON, or what `codec` compressed it to. The dict is shared: the only change allowed is to replace
         a Raw with its decoded value.
         """
-        if (entry := self._entries.get(id(data))) is not None:
-            return entry[0]
+        try:
+            return self._entries[id(data)][0]
+        except KeyError:
+            pass
         json = data if codec is None else codec.json(data)
         found: dict[str, Any] = decode_fields(json)
         with self._lock:

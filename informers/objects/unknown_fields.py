@@ -102,10 +102,14 @@ def match_items(before: list[Any], after: list[Any]) -> dict[int, int]:
         pair(new, new if same_length and before[new] == item else None)
     for new, item in [*news.items()]:
         pair(new, next((old for old in olds if olds[old] == item), None))
-    keys = [key for key in _LIST_KEYS if _identifies(key, before)]
+    if not olds or not news:
+        return origins
+    candidates = before[0] if isinstance(before[0], dict) else {}
+    keys = [key for key in _LIST_KEYS if key in candidates and _identifies(key, before)]
     for new, item in [*news.items()]:
         old = _most_similar(item, olds, keys)
-        pair(new, old if old is not None and _most_similar(olds[old], news, keys) == new else None)
+        is_mutual = old is not None and (len(news) == 1 or _most_similar(olds[old], news, keys) == new)
+        pair(new, old if is_mutual else None)
     if same_length and _NAMES.isdisjoint(keys) and all(new == old for new, old in origins.items()):
         origins |= {index: index for index in news}  # nothing has moved, so these were edited in place
     return origins

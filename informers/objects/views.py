@@ -72,8 +72,10 @@ class MappingView(Mapping[str, V]):
         :param key: the name of the field
         :param default: returned if the field is missing
         """
-        value = self._data.get(key, default)
-        return value if value is default or type(value) is str else view(value)
+        if key not in self._data:
+            return default
+        value = self._data[key]
+        return value if type(value) is str else view(value)
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._data)

@@ -28,6 +28,7 @@ from informers.transport.impersonation import Impersonation
 from informers.transport.kubeconfig import KubeconfigSource
 from informers.transport.official import ApiClientSource
 from informers.transport.transport import RequestTrace, Transport
+from workqueue.arguments import not_coroutine
 from workqueue.clock import validate_seconds, validate_time_limit
 
 if TYPE_CHECKING:
@@ -369,7 +370,6 @@ class Client:
             timeout=self._timeout if timeout is None else timeout,
         )
 
-    @checked
     def wrap(self, wrapper: Callable[[Backend], Backend]) -> Client:
         """Return a client with the same settings whose requests pass through a wrapper, which may restrict them.
 
@@ -377,8 +377,10 @@ class Client:
 
         :param wrapper: takes the backend of this client, and returns that of the new one
         """
+        # Each reconcile calls this method, and `checked` would inspect the signature of the wrapper each time.
+        expect(callable(wrapper), "wrapper", "a function of (Backend)", wrapper)
         client = Client.__new__(Client)  # the constructor would create caches, and a subclass may take other arguments
-        client._backend = wrapper(self._backend)
+        client._backend = not_coroutine(wrapper(self._backend), "wrapper")
         client._timeout, client._managed_fields = self._timeout, self._managed_fields
         client._cache, client._compression = self._cache, self._compression
         return client

@@ -314,6 +314,8 @@ def apply_body_of(obj: Mapping[str, Any], info: ResourceInfo, subresource: str |
 
 def yaml_safe(body: bytes) -> bytes:
     """Return JSON with escapes for the characters that mean something else in YAML."""
+    if body.isascii() and b"\x7f" not in body:
+        return body
     return _SPECIAL_IN_YAML.sub(lambda match: f"\\u{ord(match[0]):04x}", body.decode()).encode()
 
 

@@ -309,9 +309,16 @@ class Resource(Generic[ModelT]):
         """
         if keep == self._managed_fields:
             return self
-        resource = copy.copy(self)
-        resource._managed_fields, resource._info = keep, None  # `info` drops the decoders
-        return resource
+        return Resource(
+            self._backend,
+            self.api_version,
+            self._kind,
+            model=self._model,
+            timeout=self._timeout,
+            cache=self._cache,
+            compression=self._compression,
+            managed_fields=keep,
+        )
 
     def untyped(self) -> Resource:
         """Return a resource of the same kind that returns `Object`s instead of models."""
