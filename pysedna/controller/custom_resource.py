@@ -12,7 +12,7 @@ import msgspec
 
 from informers import ObjectKey
 from informers.support import checked
-from pysedna.controller.helpers.conditions import set_condition
+from pysedna.controller.helpers.conditions import message_of
 from pysedna.crds.formats import FORMATS
 
 _Time = Annotated[str, msgspec.Meta(extra_json_schema=dict(FORMATS["date-time"]))]
@@ -101,16 +101,13 @@ class Status(msgspec.Struct, kw_only=True, rename="camel"):
             raise ValueError(
                 f'reason: expected a CamelCase word of at most 1024 characters, such as "NotFound", got {reason!r}'
             )
-        current = msgspec.to_builtins(self.conditions)
-        updated = set_condition(current, type, status, reason=reason, message=message, now="")
-        index = next(index for index, condition in enumerate(updated) if condition["type"] == type)
-        updated[index]["lastTransitionTime"] = updated[index].get("lastTransitionTime") or None
+        text: Any = str(status)
+        index = next((index for index, each in enumerate(self.conditions) if each.type == type), len(self.conditions))
+        is_same = index < len(self.conditions) and self.conditions[index].status == text
+        since = self.conditions[index].last_transition_time if is_same else None
+        new = Condition(type=type, status=text, reason=reason, message=message_of(message), last_transition_time=since)
         # The others stay the same objects: that is how the reconciler knows which conditions a reconcile has set.
-        self.conditions = [
-            *self.conditions[:index],
-            msgspec.convert(updated[index], Condition),
-            *self.conditions[index + 1 :],
-        ]
+        self.conditions = [*self.conditions[:index], new, *self.conditions[index + 1 :]]
 
 
 @dataclass_transform(kw_only_default=True, field_specifiers=(msgspec.field,))

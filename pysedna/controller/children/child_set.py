@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from functools import partial
+from functools import cached_property, partial
 from itertools import chain
 
 from informers import Json, KindNotFoundError, Object, to_json
@@ -26,6 +26,7 @@ from pysedna.controller.children.propagation import Policy
 from pysedna.controller.children.pruner import Pruner
 from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.result import Child, Children, Outcome, first_unready
+from pysedna.controller.children.retention import Stored
 from pysedna.controller.children.retries import FailedWrite, Request
 from pysedna.controller.children.writer import ChildWriter
 from pysedna.controller.errors import OwnershipConflict, TemporaryError
@@ -80,8 +81,8 @@ class ChildSet:
         return sorted(children, key=lambda child: child.key)
 
     def paused(self) -> list[ChildId]:
-        """Return the children that are paused, whether they are desired or not."""
-        paused = [child for child in self._engine.kinds.stored(self.owner.latest) if is_paused(child.obj)]
+        """Return the children that are paused, whether they are desired or not. Call it after the function."""
+        paused = [child for child in self._stored_afterwards if is_paused(child.obj)]
         return sorted(child.id for child in paused if marks.relation(child.obj, self.owner.latest) in marks.LISTED)
 
     def apply(self, stages: Sequence[Iterable[Child]], *, prune: bool) -> Children:
@@ -121,7 +122,9 @@ class ChildSet:
     def prune(self) -> None:
         """Delete the children that are not desired, if all desired ones are known. Call it after the reconcile."""
         if self.is_complete and not self._has_failed:
-            failed = self.pruner.prune(self.outcomes, self._listed, only_obstacles=self._has_waiting_stage)
+            failed = self.pruner.prune(
+                self._stored_afterwards, self.outcomes, self._listed, only_obstacles=self._has_waiting_stage
+            )
             if not self.failures.are_handled:
                 self.failures.escalate(failed)
             if not self._has_waiting_stage:
@@ -138,22 +141,24 @@ class ChildSet:
         for rules, _ in self._record_keepers():
             rules.after_deletion(lambda: self.pruner.is_cascade(seen))
 
+    @cached_property
+    def _stored_afterwards(self) -> list[Stored]:
+        """The cached children when the function has returned. Any later change causes another reconcile."""
+        return self._engine.kinds.stored(self.owner.latest)
+
     def _record_keepers(self) -> Iterator[tuple[KindRules, list[Outcome]]]:
-        """Yield the rules and the outcomes of each special kind that has a desired child or a record in the owner."""
+        """Yield the rules and the outcomes of each kind that keeps a record in the owner, or may have to begin one."""
+        annotations = self.owner.obj.annotations
         for kind, rules in SPECIAL_KINDS.items():
-            has_record = rules.record_prefix and rules.record_prefix + self._engine.name in self.owner.obj.annotations
-            if kind in self._rules or has_record:
+            if rules.record_prefix and (kind in self._rules or rules.record_prefix + self._engine.name in annotations):
                 yield rules(self._client), [each for each in self.outcomes.values() if each.id[:2] == kind]
 
     def _failed_deletions(self) -> list[FailedWrite]:
         """Return the failed deletions of earlier reconciles. This one prunes only after the function has returned."""
-        stored = self._engine.kinds.stored(self.owner.latest)
-        ids = sorted(each.id for each in stored if each.id not in self.outcomes and not each.obj.deletion_timestamp)
-        return [
-            write
-            for each in ids
-            if (write := self._client.memory.retries.failed_write(self.owner.latest, ("delete", each)))
-        ]
+        if not (failed := self._client.memory.retries.failed_deletions(self.owner.latest)):
+            return []
+        present = {each.id for each in self._engine.kinds.stored(self.owner.latest) if not each.obj.deletion_timestamp}
+        return [failed[child] for child in sorted(failed.keys() & present - self.outcomes.keys())]
 
     def _hand_out(self, children: Sequence[Object]) -> None:
         for child in children:
@@ -260,7 +265,8 @@ class ChildSet:
         for wave in waves(stage, lambda child: child.id):
             failed = [each.id for each in self.outcomes.values() if each.error or (each.waiting and not each.stored)]
             unwritten = {address: child for child in failed for address in addresses(child)}
-            due = [child for child in wave if self._is_due(child, unwritten)]
+            if not (due := [child for child in wave if self._is_due(child, unwritten)]):
+                continue
             writes: dict[Request, Task] = {self._request(each): partial(self._converge, each) for each in due}
             for (_, child_id), failed_write in self.failures.send(writes).items():
                 self.outcomes[child_id].error = failed_write.error
@@ -295,7 +301,7 @@ class ChildSet:
         """Whether `child` needs a write and can be written now. If it has to wait, its outcome says why."""
         outcome = self.outcomes[child.id]
         stored, owner, rules = outcome.stored, self.owner.latest, self._rules[child.id[:2]]
-        lacks_finalizer = self._engine.finalizer not in owner.obj.finalizers and plan.needs_finalizer(owner, child)
+        lacks_finalizer = plan.needs_finalizer(owner, child) and self._engine.finalizer not in owner.obj.finalizers
         try:
             is_current = stored is not None and not (
                 rules.next_write(rules.keep_stored_values(child, stored), stored)

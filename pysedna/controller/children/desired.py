@@ -128,18 +128,20 @@ def _names(value: Any) -> Iterator[str]:
             yield from _names(item)
 
 
-def _normal(value: Any) -> Any:
+def _normal(value: Json | list[Any]) -> Any:
     """Return a copy without nulls and marks.
 
     None means "not set", as in a model: an applied null would take the field from its manager and reset it. A mark in a
     pod template would restart the pods whenever it changes.
     """
-    if isinstance(value, dict):
-        result = {name: _normal(item) for name, item in value.items() if item is not None}
-        if isinstance(result.get("metadata"), dict):
-            result["metadata"] = without_marks(result["metadata"])
-        return result
-    return [_normal(item) for item in value] if isinstance(value, list) else value
+    if isinstance(value, list):
+        return [_normal(item) if type(item) in (dict, list) else item for item in value]
+    result = {
+        name: _normal(item) if type(item) in (dict, list) else item for name, item in value.items() if item is not None
+    }
+    if "metadata" in result and isinstance(result["metadata"], dict):
+        result["metadata"] = without_marks(result["metadata"])
+    return result
 
 
 def _drop_placeholders(child: ChildId, manifest: Json) -> None:

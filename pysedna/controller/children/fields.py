@@ -107,7 +107,10 @@ def lost(manifest: Any, fields: Mapping[str, Any] | None, stored: Any) -> Path |
     if isinstance(manifest, dict):
         present = stored if isinstance(stored, dict) else {}
         for name, value in manifest.items():
-            if (path := lost(value, fields.get(f"f:{name}"), present.get(name))) is not None:
+            if (
+                value != (found := present.get(name))
+                and (path := lost(value, fields.get(f"f:{name}"), found)) is not None
+            ):
                 return (f"f:{name}", *path)
     elif isinstance(manifest, list) and fields:  # an atomic list has no fields
         members = [member for member in fields if member != "."]
@@ -139,7 +142,6 @@ def inherit(stored: Json, manifest: Json, manager: str, *, all_content: bool) ->
     """
     entries = _entries(stored)
     ours = _apply_entry(entries, manager)
-    desired = content(manifest) or {"metadata": manifest["metadata"]}
 
     def is_former(entry: Json) -> bool:
         if entry is ours or entry.get("subresource"):
@@ -148,7 +150,9 @@ def inherit(stored: Json, manifest: Json, manager: str, *, all_content: bool) ->
             return all_content and bool(entry.get("fieldsV1", {}).keys() - {"f:metadata"})
         if entry.get("manager") == _BEFORE_FIRST_APPLY:
             return True
-        return ours is None and _shares(desired, entry.get("fieldsV1", {}))
+        return ours is None and _shares(
+            content(manifest) or {"metadata": manifest["metadata"]}, entry.get("fieldsV1", {})
+        )
 
     if not (former := [*filter(is_former, entries)]):
         return None

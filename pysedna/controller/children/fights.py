@@ -65,6 +65,8 @@ class Fights:
 
         Pods end and are evicted, so creating one again does not count as a fight once it has been seen to exist.
         """
+        if not self._fights:
+            return
         with self._lock:
             self._fights.pop((child, CHANGED), None)
             if child[:2] == ("", "Pod"):

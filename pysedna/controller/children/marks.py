@@ -10,10 +10,11 @@ from __future__ import annotations
 import enum
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Any, Literal, NamedTuple
 
 from informers import Json, Object, ObjectKey
-from informers.objects import as_key
+from pysedna.controller.helpers.ownership import owner_reference
 
 Adopt = bool | Literal["controlled"]
 
@@ -55,7 +56,7 @@ class ChildId(NamedTuple):
         return f"{self.kind} {self.key}"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Owner:
     """An object, as the owner of the children of one reconciler. `adopt` is the option of `Manager.reconciler`."""
 
@@ -63,10 +64,15 @@ class Owner:
     reconciler: str
     adopt: Adopt = False
 
-    @property
+    @cached_property
     def is_deleted(self) -> bool:
-        """Whether its deletion has begun."""
+        """Whether the deletion of the object has begun."""
         return self.obj.deletion_timestamp is not None
+
+    @cached_property
+    def reference(self) -> Json:
+        """The controller reference that its children get. It is shared, so it must not be changed."""
+        return owner_reference(self.obj)
 
     def can_be_referenced(self, namespace: str) -> bool:
         """Whether an object in `namespace`, which is "" at cluster scope, can have an owner reference to it."""
@@ -123,7 +129,8 @@ def relation(child: Object, owner: Owner) -> Relation:
     marks, controller = child.annotations, child.controller
     if controller is not None and controller.uid != owner.obj.uid:
         return Relation.FOREIGN
-    if all(marks.get(name) == value for name, value in owner.annotations(ChildId.of(child)).items()):
+    expected = owner.annotations(ChildId.of(child))
+    if [*map(marks.get, expected)] == [*expected.values()]:
         return Relation.OWN
     if other_reconciler_of(child, owner):
         return Relation.FOREIGN
@@ -195,9 +202,9 @@ def name_some(children: Sequence[ChildId]) -> str:
 def without_marks(metadata: Mapping[str, Any]) -> Json:
     """Return a copy of `metadata` whose labels and annotations have no marks."""
     result = dict(metadata)
-    for field in ("labels", "annotations"):
-        if isinstance(values := metadata.get(field), Mapping) and any(map(_is_mark, values)):
-            result[field] = {name: value for name, value in values.items() if not _is_mark(name)}
+    for part in ("labels", "annotations"):
+        if isinstance(values := metadata.get(part), Mapping) and any(map(_is_mark, values)):
+            result[part] = {name: value for name, value in values.items() if not _is_mark(name)}
     return result
 
 
@@ -214,12 +221,14 @@ def _written_for(child: Object) -> ObjectKey | None:
     """Return the key of the object for which the marks were written; None if that is of another kind."""
     if (mark := child.annotations.get(WRITTEN_FOR)) is None:
         return child.key
+    if mark == ChildId.of(child).mark:
+        return child.key
     key = _key(mark.partition(" ")[2])
     return key if key is not None and ChildId.of(child)._replace(key=key).mark == mark else None
 
 
 def _key(text: str | None) -> ObjectKey | None:
     try:
-        return as_key(text) if text else None
+        return ObjectKey.parse(text) if text else None
     except ValueError:
         return None

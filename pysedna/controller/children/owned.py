@@ -83,11 +83,11 @@ class OwnedKinds:
             owned.cache.informer.add_index(self._index, _index_values)
 
     def __iter__(self) -> Iterator[GroupVersionKind]:
-        return iter(self._kinds)
+        return (owned.cache.kind for owned in self._kinds.values())
 
     def __getitem__(self, kind: tuple[str, str]) -> OwnedKind:
         try:
-            return self._kinds[GroupVersionKind(*kind)]
+            return self._kinds[kind]
         except KeyError:
             raise ValueError(f"{self._reconciler} does not own {' '.join(kind)}: add it to owns") from None
 
@@ -100,7 +100,10 @@ class OwnedKinds:
         """Return the cached objects that may be children of `owner`, of one kind or of all."""
         found: dict[str, Stored] = {}  # by uid: a kind may be cached in two API versions
         for owned in self._kinds.values() if kind is None else [self[kind]]:
-            for child in self._cached(owned.cache, owner):
+            # If a namespace has not synced yet, its children will trigger another reconcile later. That is too late for
+            # an owner that is being deleted, so use the lister then, which does not skip such namespaces.
+            by_index = (owned.cache.informer.lister if owner.is_deleted else owned.cache).by_index
+            for child in (*by_index(self._index, owner.obj.uid), *by_index(self._index, str(owner.obj.key))):
                 found.setdefault(child.uid, Stored(child, owned.owns))
         return [*found.values()]
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from informers import Event, ObjectLike
+from informers import Event, Object, ObjectLike
 from informers.objects import as_object, expect_field
 from pysedna.controller.children.marks import PAUSED
 
@@ -15,8 +15,11 @@ def is_paused(obj: ObjectLike) -> bool:
     :param obj: as a lister or a client returns it
     :raises TypeError: `obj` is a model whose class has no field for annotations
     """
-    expect_field(obj, "metadata.annotations")
-    return str(as_object(obj).annotations.get(PAUSED, "false")).lower() != "false"
+    if not isinstance(obj, Object):
+        expect_field(obj, "metadata.annotations")
+        obj = as_object(obj)
+    value = obj.annotations.get(PAUSED)
+    return value is not None and str(value).lower() != "false"
 
 
 def pause_changed(event: Event) -> bool:

@@ -9,7 +9,7 @@ in the cluster and survives a restart.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from typing import Literal
 
@@ -22,7 +22,6 @@ from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.replacement import Replacement
 from pysedna.controller.children.retention import KEEP_ANNOTATIONS, Retention, retention
 from pysedna.controller.errors import OwnershipConflict, TemporaryError
-from pysedna.controller.helpers.ownership import owner_reference
 
 # etcd is at revision 1 before its first write, so no object has this version. An apply that names it fails with a
 # conflict if the object exists, and creates it otherwise.
@@ -82,10 +81,13 @@ def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write |
     if is_paused(stored):
         # A child that is marked to be kept must still lose its reference, or the garbage collector would delete it.
         return release(owner, stored) if _retention(desired, stored) is Retention.KEEP else None
-    mark = _mark(owner, desired, stored, relation)
+    is_referenced = _is_referenced(owner, desired, stored)
+    mark = _mark(owner, desired, stored, relation, is_referenced=is_referenced)
     if write := _edit(desired, mark) or mark:
         return write
-    return _update(owner, desired, stored) if desired.owns.update and not desired.read else None
+    if not desired.owns.update or desired.read is not None:
+        return None
+    return _update(owner, desired, stored, _body(owner, desired, is_referenced=is_referenced))
 
 
 def is_held_back(owner: Owner, desired: Desired, stored: Object) -> bool:
@@ -199,7 +201,7 @@ def update_reference(owner: Owner, stored: Object) -> Write | None:
         each.uid == owner.obj.uid and each.api_version != owner.obj.api_version for each in stored.owner_references
     ):
         return None
-    references = [*other_references(owner, stored), owner_reference(owner.obj)]
+    references = [*other_references(owner, stored), owner.reference]
     return Write("patch", {"metadata": {"ownerReferences": references, **preconditions(stored)}}, *_TAKEN[Relation.OWN])
 
 
@@ -212,12 +214,16 @@ def needs_finalizer(owner: Owner, desired: Desired) -> bool:
 
 def body_of(owner: Owner, desired: Desired, stored: Object | None) -> Json:
     """Return the manifest with the marks, the digest and the owner reference."""
+    return _body(owner, desired, is_referenced=_is_referenced(owner, desired, stored))
+
+
+def _body(owner: Owner, desired: Desired, *, is_referenced: bool) -> Json:
     metadata = dict(desired.manifest["metadata"])
     metadata["labels"] = {**metadata.get("labels", {}), marks.CONTROLLER: owner.reconciler}
     annotations = {**owner.annotations(desired.id), marks.DIGEST: desired.digest}
     metadata["annotations"] = metadata.get("annotations", {}) | annotations
-    if _is_referenced(owner, desired, stored):
-        metadata["ownerReferences"] = [*metadata.get("ownerReferences", ()), owner_reference(owner.obj)]
+    if is_referenced:
+        metadata["ownerReferences"] = [*metadata.get("ownerReferences", ()), owner.reference]
     return desired.manifest | {"metadata": metadata}
 
 
@@ -226,7 +232,7 @@ def with_version(body: Json, version: dict[str, str]) -> Json:
     return body | {"metadata": body.get("metadata", {}) | version}
 
 
-def _mark(owner: Owner, desired: Desired, stored: Object, relation: Relation) -> Write | None:
+def _mark(owner: Owner, desired: Desired, stored: Object, relation: Relation, *, is_referenced: bool) -> Write | None:
     """Bring the marks and the owner reference up to date. This changes no content, so nothing restarts."""
     patch: Json = {}
     annotations = {} if relation is Relation.OWN else owner.annotations(desired.id)
@@ -237,11 +243,11 @@ def _mark(owner: Owner, desired: Desired, stored: Object, relation: Relation) ->
         patch["annotations"] = annotations
     if stored.labels.get(marks.CONTROLLER) != owner.reconciler:
         patch["labels"] = {marks.CONTROLLER: owner.reconciler}
-    if _is_referenced(owner, desired, stored):
+    if is_referenced:
         # Also update the API version of the reference. Once the old version is removed from the CRD, the garbage
         # collector could no longer find the owner.
-        if stored.controller is None or stored.controller.api_version != owner.obj.api_version:
-            patch["ownerReferences"] = [*other_references(owner, stored), owner_reference(owner.obj)]
+        if (controller := stored.controller) is None or controller.api_version != owner.obj.api_version:
+            patch["ownerReferences"] = [*other_references(owner, stored), owner.reference]
     elif not patch:
         return release(owner, stored)
     if not patch:
@@ -250,10 +256,10 @@ def _mark(owner: Owner, desired: Desired, stored: Object, relation: Relation) ->
     return Write("patch", {"metadata": patch | preconditions(stored)}, *_TAKEN[relation], last=False, takes=takes)
 
 
-def _update(owner: Owner, desired: Desired, stored: Object) -> Write | None:
-    body, manager = body_of(owner, desired, stored), owner.reconciler
+def _update(owner: Owner, desired: Desired, stored: Object, body: Json) -> Write | None:
+    manager = owner.reconciler
     present = stored.to_dict() | {"apiVersion": body["apiVersion"], "kind": body["kind"]}
-    digest = stored.annotations.get(marks.DIGEST)
+    digest = (present["metadata"].get("annotations") or {}).get(marks.DIGEST)
     changed = digest != desired.digest
     if not (entries := present["metadata"].get("managedFields")):
         # Without managedFields we cannot tell which fields to remove. This first apply makes the server list them. If
@@ -264,7 +270,9 @@ def _update(owner: Owner, desired: Desired, stored: Object) -> Write | None:
             "apply", with_version(body, preconditions(stored)), "updated", "it had no managedFields", last=False
         )
     all_content = changed and desired.id.kind not in _FIXED_AT_CREATION
-    inherited = fields.inherit(present, body, manager, all_content=all_content)
+    ours = fields.applied(present, manager)
+    has_other_entries = ours is None or len(entries) > 1
+    inherited = fields.inherit(present, body, manager, all_content=all_content) if has_other_entries else None
     # Users remove spec.replicas from a manifest to let an autoscaler take over. An apply would reset it to the default,
     # so we give up the field first. We also have it if `KindRules.before_creation` has added it.
     drops_replicas = desired.scalable and "replicas" not in body.get("spec", {})
@@ -272,7 +280,6 @@ def _update(owner: Owner, desired: Desired, stored: Object) -> Write | None:
         return _manage(stored, released, "it keeps its size without spec.replicas")
     if inherited:
         return _manage(stored, inherited, "they were written by another field manager")
-    ours = fields.applied(present, manager)
     # The manifest may be the same while another client has changed one of our fields. That is drift.
     path = None if changed else fields.lost(body, ours, present)
     if path:
@@ -312,8 +319,9 @@ def _manage(stored: Object, entries: list[Json], cause: str) -> Write:
 
 
 def _retention(desired: Desired, stored: Object | None) -> Retention:
-    annotations = {**(stored.annotations if stored else {}), **desired.manifest["metadata"].get("annotations", {})}
-    return retention(desired.id, desired.owns, annotations)
+    present: Mapping[str, str] = {} if stored is None else stored.annotations
+    annotations = {name: present[name] for name in KEEP_ANNOTATIONS if name in present}
+    return retention(desired.id, desired.owns, annotations | desired.manifest["metadata"].get("annotations", {}))
 
 
 def _is_referenced(owner: Owner, desired: Desired, stored: Object | None) -> bool:

@@ -44,26 +44,27 @@ class Pruner:
 
     def prune(
         self,
+        stored: Sequence[Stored],
         desired: Mapping[ChildId, Outcome],
         listed: Mapping[tuple[str, str], Collection[str]],
         *,
         only_obstacles: bool,
     ) -> list[FailedWrite]:
-        """Delete the children that are not `desired`, or only those that keep a desired one from being written.
+        """Delete the `stored` children that are not `desired`, or only those that block the write of a desired one.
 
         :param listed: by group and kind, the uids of the children that the reconcile has chosen from. One that has
             reached the cache since then is left to the next reconcile
         :return: the deletions that have failed
         """
         owner = self._owner.latest
-        stored = self._engine.kinds.stored(owner)
+        ids = [child.id for child in stored]
         # Drop the backoffs of children that are gone. Keep that of the owner, which `update_status` uses.
-        present = {ChildId.of(owner.obj), *desired, *(child.id for child in stored)}
-        self._client.memory.retain(present)
+        self._client.memory.retain({ChildId.of(owner.obj), *desired, *ids})
         # The server may show one object under two ids, for example in two API groups. Do not prune a desired child
         # under its other id.
         uids = {outcome.stored.uid for outcome in desired.values() if outcome.stored is not None}
-        surplus = [child for child in stored if child.id not in desired and child.obj.uid not in uids]
+        undesired = [child for child, child_id in zip(stored, ids, strict=True) if child_id not in desired]
+        surplus = [child for child in undesired if child.obj.uid not in uids]
         surplus = [child for child in surplus if child.obj.uid in listed.get(child.id[:2], [child.obj.uid])]
         if not surplus:
             self.left = []

@@ -54,6 +54,9 @@ class _Failure(NamedTuple):
     generation: int = 0  # of the owner
 
 
+_NEVER_FAILED = _Failure()
+
+
 class Retries:
     """The failed writes of one owner. A new spec starts without any."""
 
@@ -103,6 +106,11 @@ class Retries:
             self._failures[request] = _Failure(delay, tried, now + delay, failed_write, owner.obj.generation)
         return errors
 
+    def failed_deletions(self, owner: Owner) -> dict[ChildId, FailedWrite]:
+        """Return the deletions that have failed, by child."""
+        writes = {child: self.failed_write(owner, (verb, child)) for verb, child in self._failures if verb == "delete"}
+        return {child: write for child, write in writes.items() if write is not None}
+
     def failed_write(self, owner: Owner, request: Request) -> FailedWrite | None:
         """Return why a write has failed; None if it has not."""
         return self._last(owner, request).write
@@ -121,9 +129,10 @@ class Retries:
         self._failures = {request: failure for request, failure in self._failures.items() if request[1] in objects}
 
     def _last(self, owner: Owner, request: Request) -> _Failure:
-        last = self._failures.get(request) or _Failure()
+        if (last := self._failures.get(request)) is None:
+            return _NEVER_FAILED
         counts = last.generation == owner.obj.generation and self._clock.now() - last.due < _RESET_AFTER
-        return last if counts else _Failure()
+        return last if counts else _NEVER_FAILED
 
 
 def _error_fingerprint(error: Exception) -> list[str]:

@@ -20,6 +20,8 @@ def with_changes(stored: Any, before: Any, after: Any) -> Any:
 
     `before` is `stored` as a model sees it. What the model does not know, or spells differently, stays as it is.
     """
+    if stored == before == after:
+        return stored
     if isinstance(after, dict):
         stored, before = stored if isinstance(stored, dict) else {}, before if isinstance(before, dict) else {}
         result = {name: value for name, value in stored.items() if before.get(name) is None}
@@ -33,11 +35,12 @@ def with_changes(stored: Any, before: Any, after: Any) -> Any:
         if before and after == before:
             return stored
         origins = match_items(before, after) if len(stored) == len(before) else {}
-        items = [with_changes(None, None, item) for item in after]
-        for new, old in origins.items():
-            items[new] = (
-                stored[old] if after[new] == before[old] else with_changes(stored[old], before[old], after[new])
-            )
+        items = []
+        for new, item in enumerate(after):
+            if (old := origins.get(new)) is None:
+                items.append(with_changes(None, None, item))
+            else:
+                items.append(stored[old] if item == before[old] else with_changes(stored[old], before[old], item))
         return items
     return stored if after == before and stored is not None else after
 

@@ -40,8 +40,7 @@ def set_condition(
     :param now: from `rfc3339`; becomes lastTransitionTime if the status changes
     """
     text = str(status) if isinstance(status, bool) else status
-    message = redact(message)[:_MESSAGE_LIMIT]
-    fresh: dict[str, Any] = {"type": type, "status": text, "reason": reason, "message": message}
+    fresh: dict[str, Any] = {"type": type, "status": text, "reason": reason, "message": message_of(message)}
     if observed_generation is not None:
         fresh["observedGeneration"] = observed_generation
     result = [to_json(condition) for condition in conditions or ()]
@@ -51,3 +50,8 @@ def set_condition(
             result[index] = {**fresh, "lastTransitionTime": condition.get("lastTransitionTime", now) if same else now}
             return result
     return [*result, {**fresh, "lastTransitionTime": now}]
+
+
+def message_of(text: str) -> str:
+    """Return `text` as the message of a condition: without credentials, and cut to the length that the API allows."""
+    return redact(text)[:_MESSAGE_LIMIT] if text else ""

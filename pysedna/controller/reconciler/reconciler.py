@@ -178,12 +178,12 @@ class ObjectReconciler:
             cached = cache.informer.lister.get(key)
         except (InvalidNameError, ScopeError) as error:
             raise TerminalError(f"no {cache.kind.kind} can have the key {str(key)!r}: {error}") from None
-        obj = self._if_ours(cached)
+        if (obj := self._if_ours(cached)) is None:
+            return None
         # The function expects the whole object. And unlike a deletion, an opt-out may have been undone since.
-        has_opted_out = obj is not None and obj.deletion_timestamp is None and self.spec.is_finalizing(obj)
-        if has_opted_out or (obj is not None and cache.options.is_partial):
-            obj = get_live(attempt.client.resource(cache.kind), key)
-        return self._if_ours(obj)
+        if cache.options.is_partial or (self.spec.is_finalizing(obj) and obj.deletion_timestamp is None):
+            return self._if_ours(get_live(attempt.client.resource(cache.kind), key))
+        return obj
 
     def _if_ours(self, obj: Object | None) -> Object | None:
         return obj if obj is not None and (self.spec.is_finalizing(obj) or self.spec.is_managed(obj)) else None

@@ -89,11 +89,13 @@ class ReconcilerSpec:
 
     def is_finalizing(self, obj: Object) -> bool:
         """Whether `obj` waits for our cleanup, because it is being deleted or has opted out."""
+        if not (finalizers := obj.finalizers):
+            return False
         is_deleted = obj.deletion_timestamp is not None
-        if finalizer_of(self.name) in obj.finalizers:
+        if finalizer_of(self.name) in finalizers:
             return is_deleted or not self.is_managed(obj)  # a failing `manages` must not block a deletion
         # A former finalizer does not prove that the object was ours: all operators built on kopf use the same one.
-        return is_deleted and not self.finalizers.isdisjoint(obj.finalizers) and self.is_managed(obj)
+        return is_deleted and not self.finalizers.isdisjoint(finalizers) and self.is_managed(obj)
 
     def permits(self, options: CacheOptions, resources: Resources) -> Iterator[Permit]:
         """Yield what the writes of the library need. `options` select the reconciled objects."""

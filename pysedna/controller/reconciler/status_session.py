@@ -108,7 +108,7 @@ class StatusSession:
                 return Report(spec.name)
             combined = self.shared.verdicts.combine(owner.obj, spec.name, verdict)
             has_failed = verdict is not None and verdict.is_failure
-            sets_ready = not has_failed and self.function_sets_ready()
+            sets_ready = not has_failed and combined is not None and self.function_sets_ready()
             # Finalizing may have failed because a cache of children cannot be read. Do not fail on that again.
             paused = None if has_failed and owner.latest.is_deleted else self._children.paused()
             return Report(spec.name, None if sets_ready else combined, left, paused)

@@ -225,6 +225,8 @@ def _with_report(
 
 def _log_readiness(obj: Object, old: Json, new: Json) -> None:
     """Log a change of the condition Ready, so that the log shows what a rollout waits for, and when it ends."""
+    if not _log.isEnabledFor(logging.INFO):
+        return
     before, after = (
         [ready.get(field, "") for field in ("status", "reason", "message")] if ready else None
         for ready in map(status.ready_of, (old, new))

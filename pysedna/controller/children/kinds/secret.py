@@ -68,9 +68,11 @@ class SecretRules(KindRules):
     def after_apply(self, outcomes: Collection[Outcome], *, is_complete: bool) -> None:
         """Warn about generated Secrets that we have created again, and record the uid of each generated Secret."""
         annotation = self.record_prefix + self._owner.engine.name
-        entries = (entry.partition("=") for entry in self._owner.obj.annotations.get(annotation, "").split())
-        uids = {key: uid for key, _, uid in entries}
+        record = self._owner.obj.annotations.get(annotation, "")
         generated = {str(outcome.id.key): outcome.stored for outcome in outcomes if not outcome.owns.update}
+        if not record and not generated:
+            return
+        uids = {key: uid for key, _, uid in (entry.partition("=") for entry in record.split())}
         for key, secret in generated.items():
             if secret is None:
                 continue
