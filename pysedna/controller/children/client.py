@@ -52,7 +52,8 @@ class ChildClient:
             # we cannot have, and makes the server parse the body twice.
             apply = partial(resource.apply, write.body, field_manager=manager, force=True, field_validation="Ignore")
             before = version if "uid" in write.body["metadata"] else ABSENT
-            stored = self._engine.kinds.own_versions[kind].write(child.key, before, apply) if quietly else apply()
+            kinds = self._engine.kinds
+            stored = kinds.write_quietly(self.owner.obj, kind, child.key, before, apply) if quietly else apply()
         if write.method == "delete" or stored is None or stored.resource_version != version:
             self._report(child, write)
         return stored

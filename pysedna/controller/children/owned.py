@@ -72,8 +72,7 @@ class OwnedKinds:
         self._reconciler, self._owners, self._adopt = reconciler, owners, adopt
         self._index = f"children-of-{reconciler}"
         self._enqueue = enqueue
-        self.own_versions = {kind_of(child.kind): OwnVersions(self._enqueue_owners) for child in owns}
-        """By kind, the writes of children whose events cause no reconcile."""
+        self._own_versions = {kind_of(child.kind): OwnVersions(self._enqueue_owners) for child in owns}
         self.watches = [*map(self._watch, owns)]
         self._kinds: dict[tuple[str, str], OwnedKind] = {
             kind_of(child.kind): OwnedKind(child, cache_of(watch))
@@ -107,11 +106,21 @@ class OwnedKinds:
                 found.setdefault(child.uid, Stored(child, owned.owns))
         return [*found.values()]
 
+    def write_quietly(
+        self, owner: Object, kind: GroupVersionKind, key: ObjectKey, version: str, send: Callable[[], Object]
+    ) -> Object:
+        """Write a child so that its event causes no reconcile of `owner`. See `OwnVersions.write`."""
+        written = self._own_versions[kind].write(key, version, send)
+        if written.resource_version != version and any(each.uid != owner.uid for each in written.owner_references):
+            for other in set(self._owner_keys(written)) - {owner.key}:  # the event is dropped for all owners
+                self._enqueue(other)
+        return written
+
     def _watch(self, child: Owns) -> Watch:
         selectors = ["" if self._adopt else f"{marks.CONTROLLER}={self._reconciler}", str(child.labels or "")]
         options = child.keywords() | {"labels": ",".join(filter(None, selectors)) or None, "managed_fields": True}
         predicates = [any_of(pause_changed, all_of(*child.predicates))] if child.predicates else []
-        is_foreign = partial(_is_foreign, self.own_versions[kind_of(child.kind)])
+        is_foreign = partial(_is_foreign, self._own_versions[kind_of(child.kind)])
         return Watch(child.kind, self._owner_keys, [is_foreign, *predicates], **options)
 
     def _enqueue_owners(self, child: Object) -> None:

@@ -29,6 +29,7 @@ from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.kinds.rules import KindRules, Postponed
 from pysedna.controller.children.marks import ChildId, Relation
+from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.result import Outcome
 from pysedna.controller.errors import Cancelled, OwnershipConflict, TemporaryError
@@ -105,8 +106,8 @@ class ChildWriter:
                     self._count(desired.id, write)
                 if quietly:
                     self._written_quietly.append(desired.id)
-                if quietly and before is not None and _has_work_left(desired, outcome.stored, rules):
-                    self._has_work_left = True
+                    if _has_work_left(desired, outcome.stored, rules):
+                        self._has_work_left = True
             # If an apply leaves no managedFields, the plan would ask for the same apply forever. Stop here.
             if sent.last or (sent.method == "apply" and not _has_managers(outcome.stored)):
                 return
@@ -179,12 +180,15 @@ class ChildWriter:
             self._owner.warn("ChildKeepsChanging", fights.describe(child, write))
 
 
-def _has_work_left(desired: Desired, updated: Object | None, rules: KindRules) -> bool:
-    """Whether an update makes another write due. If it has removed a keep annotation, the child needs a reference."""
-    if updated is None:
+def _has_work_left(desired: Desired, written: Object | None, rules: KindRules) -> bool:
+    """Whether the result of a write calls for another write, or for a report in the owner's status.
+
+    Admission may have changed the child. And if an update has removed a keep annotation, the child needs a reference.
+    """
+    if written is None or is_paused(written):
         return True
     try:
-        return rules.next_write(rules.keep_stored_values(desired, updated), updated) is not None
+        return rules.next_write(rules.keep_stored_values(desired, written), written) is not None
     except OwnershipConflict:
         return True
 

@@ -124,6 +124,8 @@ class CachedReader:
         self.seen_secrets = SeenSecrets()
         self._written: dict[GroupVersionKind, set[ObjectKey | None]] = {}
         self._read: set[tuple[str, str, ObjectKey | None]] = set()
+        self.may_have_read_anything = False
+        """Whether the reconcile has sent a request whose kind is unknown."""
 
     def note_read(self, kind: tuple[str, str], key: ObjectKey | None = None) -> None:
         """Record that the reconcile has asked a cache or the server for an object; without a key, for a whole kind."""
@@ -131,7 +133,7 @@ class CachedReader:
 
     def has_read(self, group: str, kind: str, key: ObjectKey) -> bool:
         """Whether a read that was passed to `note_read` included this object, even if it did not exist."""
-        return (group, kind, key) in self._read or (group, kind, None) in self._read
+        return self.may_have_read_anything or (group, kind, key) in self._read or (group, kind, None) in self._read
 
     def invalidate(self, kind: GroupVersionKind, key: ObjectKey | None) -> None:
         """Stop answering for an object that the reconcile writes; without a name, for all objects of the kind."""

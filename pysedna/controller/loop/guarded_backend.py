@@ -10,7 +10,16 @@ from typing import Any, NamedTuple, Protocol
 
 import msgspec
 
-from informers import CommandResult, GroupVersionKind, Object, ObjectKey, ResourceInfo, WatchEvent, WatchStream
+from informers import (
+    ApiError,
+    CommandResult,
+    GroupVersionKind,
+    Object,
+    ObjectKey,
+    ResourceInfo,
+    WatchEvent,
+    WatchStream,
+)
 from informers.objects import FieldCache
 from informers.rest import Backend, Command, ObjectDecoder, Request
 from pysedna.controller.errors import Cancelled
@@ -111,8 +120,14 @@ class GuardedBackend:
             self.reader.seen_secrets.add(kind, response)
             return response
         self.reader.invalidate(kind, request.key)  # first, because a request that fails may still be applied
+        if "dryRun" in request.query:
+            self.reader.note_read(kind, request.key)
         with self._writes:
-            response = self._backend.call(request, self._admit(timeout, request))
+            try:
+                response = self._backend.call(request, self._admit(timeout, request))
+            except ApiError:
+                self.reader.note_read(kind, request.key)  # the error may show whether the object exists
+                raise
             self.reader.seen_secrets.add(kind, response)
             if self._on_write is not None:
                 _report_write(request, response, self._on_write)
@@ -147,6 +162,8 @@ class GuardedBackend:
         timeout: float | None,
     ) -> bytes:
         """See `Backend.raw`. Writes are not reported, because their kind is unknown."""
+        if path.startswith("/api"):
+            self.reader.may_have_read_anything = True
         with nullcontext() if method == "GET" else self._writes:
             timeout = self._admit(timeout)
             return self._backend.raw(method, path, query=query, body=body, headers=headers, timeout=timeout)
