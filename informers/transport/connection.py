@@ -38,7 +38,7 @@ class Connection:
         """Whether the socket has not yet taken all bytes that were passed to `send`."""
         return bool(self._unsent)
 
-    def start_tls(self, exchange: Exchange, context: ssl.SSLContext, server_name: str) -> None:
+    def start_tls(self, exchange: Exchange, context: ssl.SSLContext, server_name: str) -> TlsSession:
         """Make a TLS handshake, and encrypt all further data. Raises ssl.SSLError or another OSError."""
         session, received = TlsSession(context, server_name), b""
         while True:
@@ -52,6 +52,7 @@ class Connection:
                 raise ConnectionResetError("the server has closed the connection during the TLS handshake")
         self._sessions.append(session)
         self._decrypted = session.decrypt(b"")
+        return session
 
     def send(self, data: bytes) -> None:
         """Send as much of `data` as the socket takes, and leave the rest to `receive`. Never blocks."""

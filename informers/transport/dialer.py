@@ -10,9 +10,10 @@ import socket
 import ssl
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 from urllib.parse import urlsplit
 
+from informers.transport import socks
 from informers.transport.connection import Connection
 from informers.transport.exchange import Exchange
 from informers.transport.http11 import encode_request
@@ -42,8 +43,9 @@ class Server:
     """The settings of the connections to a server. `url` contains no password.
 
     :param verify: check the server's certificate
-    :param verify_name: with `verify`, also check that the certificate has the server's name
-    :param tls_server_name: the name that the certificate must have, if that is not the host in `url`
+    :param tls_server_name: the name that is sent in the handshake and that the certificate must have, if that is not
+        the host in `url`
+    :param assert_hostname: as in the official client: another name that the certificate must have, or False for any
     """
 
     url: str
@@ -52,7 +54,7 @@ class Server:
     proxy: Proxy | None = None
     tls_server_name: str | None = None
     disable_compression: bool = False
-    verify_name: bool = True
+    assert_hostname: str | Literal[False] | None = None
     socket_options: Sequence[tuple[int, int, int]] = field(default=SOCKET_OPTIONS, repr=False)
 
 
@@ -97,13 +99,17 @@ class Dialer:
         self.is_forwarded = self._proxy is not None and self.address.scheme == "http" and not self._uses_socks
         """Whether a proxy forwards each request instead of tunnelling the connection, as it does for plain HTTP."""
         self._contexts: list[ssl.SSLContext] = []
-        if "https" in (self.address.scheme, self._first_hop.scheme):
+        if self.address.scheme == "https":
             self._contexts.append(server.certificates.context(verify=server.verify))
             self._contexts += server.certificates.fallback_contexts() if server.verify else []
             for context in self._contexts:
-                context.check_hostname = server.verify and server.verify_name
+                context.check_hostname = server.verify and server.assert_hostname is None
             if not server.verify:
                 _log.warning("%s: the certificate is not verified, so the connection is not secure", server.url)
+        self._proxy_context = None
+        if server.proxy is not None and self._first_hop.scheme == "https":
+            # As in Go, the certificates for the server apply to the proxy too.
+            self._proxy_context = server.proxy.tls_context or server.certificates.context(verify=server.verify)
 
     @property
     def _uses_socks(self) -> bool:
@@ -129,15 +135,18 @@ class Dialer:
         try:
             try:
                 connection = Connection(self._open_socket(exchange))
-                exchange.attach(connection.socket)
                 if self._proxy is not None:
-                    self._pass_proxy(exchange, connection, self._proxy, context)
+                    self._pass_proxy(exchange, connection, self._proxy)
             except OSError as error:
                 if self._proxy is None:
                     raise
                 raise ProxyError(str(error)) from error
-            if context is not None and self.address.scheme == "https":
-                connection.start_tls(exchange, context, self._tls_name(self.address))
+            if context is not None:
+                session = connection.start_tls(
+                    exchange, context, _tls_name(self._server.tls_server_name or self.address.host)
+                )
+                if self._server.verify and self._server.assert_hostname:
+                    session.check_name(_tls_name(self._server.assert_hostname))
         except BaseException:
             exchange.detach()
             if connection is not None:
@@ -161,40 +170,34 @@ class Dialer:
                 failure = error
         raise failure
 
-    def _open_socket_to(self, exchange: Exchange, family: int, address: tuple[object, ...]) -> socket.socket:
-        if self._proxy is not None and self._uses_socks:
-            import socks  # here, because few programs need it
+    def _open_socket_to(self, exchange: Exchange, family: int, address: object) -> socket.socket:
+        sock = socket.socket(family)
+        try:
+            for option in self._server.socket_options:
+                sock.setsockopt(*option)
+            exchange.connect(sock, address)
+        except BaseException:
+            exchange.detach()
+            sock.close()
+            raise
+        return sock
 
-            sock, login = socks.socksocket(family), self._proxy.login
-            credentials = (login.username, login.password) if login else ()
-            sock.set_proxy(socks.SOCKS5, *address[:2], True, *credentials)  # as in Go, the proxy resolves the name
-            address = (self.address.host, self.address.port)
-        else:
-            sock = socket.socket(family)
-        with sock:
-            try:
-                for option in self._server.socket_options:
-                    sock.setsockopt(*option)
-                exchange.connect(sock, address)
-            finally:
-                exchange.detach()
-            return socket.socket(fileno=sock.detach())  # a plain socket, also after SOCKS
+    def _pass_proxy(self, exchange: Exchange, connection: Connection, proxy: Proxy) -> None:
+        """Start TLS with an HTTPS proxy, and ask for a tunnel unless the proxy forwards each request."""
+        if self._proxy_context is not None:
+            connection.start_tls(
+                exchange, self._proxy_context, _tls_name(proxy.tls_server_name or self._first_hop.host)
+            )
+        if self._uses_socks:
+            socks.open_tunnel(exchange, connection, self.address.host, self.address.port, proxy.login)
+        elif not self.is_forwarded:
+            target = self.address.host_and_port
+            connection.send(encode_request("CONNECT", target, {"Host": target, **proxy.headers}.items(), None))
+            response = Response(exchange, connection, "CONNECT", Connection.close)
+            if not 200 <= response.status < 300:
+                raise OSError(f"the proxy has rejected the tunnel: {response.status} {response.reason}")
 
-    def _pass_proxy(
-        self, exchange: Exchange, connection: Connection, proxy: Proxy, context: ssl.SSLContext | None
-    ) -> None:
-        """Start TLS with an HTTPS proxy, and ask an HTTP or HTTPS proxy for a tunnel to an HTTPS server."""
-        if context is not None and self._first_hop.scheme == "https":
-            # As in Go, the TLS settings for the server apply to the proxy too.
-            connection.start_tls(exchange, proxy.tls_context or context, self._tls_name(self._first_hop))
-        if self._uses_socks or self.is_forwarded:
-            return
-        target = self.address.host_and_port
-        connection.send(encode_request("CONNECT", target, {"Host": target, **proxy.headers}.items(), None))
-        response = Response(exchange, connection, "CONNECT", Connection.close)
-        if not 200 <= response.status < 300:
-            raise OSError(f"the proxy has rejected the tunnel: {response.status} {response.reason}")
 
-    def _tls_name(self, address: Address) -> str:
-        """Return the name to look for in a certificate, which has neither the zone of an address nor a final dot."""
-        return (self._server.tls_server_name or address.host).strip("[]").partition("%")[0].rstrip(".")
+def _tls_name(host: str) -> str:
+    """Return the name to look for in a certificate, which has neither the zone of an IPv6 address nor a final dot."""
+    return host.strip("[]").partition("%")[0] if ":" in host else host.rstrip(".")

@@ -69,10 +69,10 @@ def unexpected_response(status: int, location: str, address: str) -> MalformedRe
 
 
 def _chain(error: BaseException | None) -> Iterator[BaseException]:
-    """Yield the exception and its causes. PySocks keeps the cause in the attribute `socket_err`."""
+    """Yield the exception and its causes."""
     while error is not None:
         yield error
-        error = error.__cause__ or getattr(error, "socket_err", None)
+        error = error.__cause__
 
 
 def _classify(chain: list[BaseException], exchange: Exchange) -> tuple[type[TransportError], str]:

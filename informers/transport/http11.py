@@ -7,14 +7,14 @@ depends on the request or on the connection, and a limit for headers.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Collection
 from urllib.parse import quote
 
 import httptools
 
 # A server sends one Warning header for each unknown field, so this has to be much more than usual headers take.
 _MAX_HEADER_BYTES = 1 << 18
-_METHOD = re.compile(r"[A-Za-z-]+")
+_TOKEN = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)
 _UNSAFE_IN_TARGET = re.compile(r'[^!-~]|["#<>\\^`{|}]')
 _UNSAFE_IN_HEADER = re.compile(r"[\0\r\n]")
 
@@ -27,18 +27,20 @@ class InvalidBody(ValueError):
     """The chunks of a body are damaged."""
 
 
-def encode_request(method: str, target: str, headers: Iterable[tuple[str, str]], body: bytes | None) -> bytes:
+def encode_request(method: str, target: str, headers: Collection[tuple[str, str]], body: bytes | None) -> bytes:
     """Return a request as it is sent, with a Content-Length if it needs one.
 
     :param target: the path with its query. Characters that a URL cannot contain are percent-encoded
-    :param headers: names and values in Latin-1. Names may repeat
+    :param headers: names and values in Latin-1. Names may repeat, and there must be a Host
     :raises ValueError: the method or a header would change the structure of the request
     """
-    if not _METHOD.fullmatch(method):
+    if not _TOKEN.fullmatch(method):
         raise ValueError(f"method: expected a word such as GET, got {method!r}")
-    lines = [f"{name}: {value}" for name, value in headers]
+    if not _TOKEN.fullmatch("".join([name or " " for name, _ in headers])):
+        raise ValueError("headers: a name is empty, or contains a character such as a space or a colon")
+    lines = [f"{name}: {value}" for name, value in headers if name != "Content-Length"]
     if _UNSAFE_IN_HEADER.search("".join(lines)):  # the message does not quote the header, which may be a credential
-        raise ValueError("headers: a name or a value contains a line break or a null character")
+        raise ValueError("headers: a value contains a line break or a null character")
     if body is not None or method in ("POST", "PUT", "PATCH"):
         lines.append(f"Content-Length: {len(body or b'')}")
     target = _UNSAFE_IN_TARGET.sub(lambda match: quote(match[0], errors="surrogatepass"), target)
@@ -66,9 +68,13 @@ class ResponseParser:
         self._bytes_without_body = 0
         self.on_body = self._pieces.append  # a watch has a chunk for each event, so this must not be Python code
         self._parser = httptools.HttpResponseParser(self)
-        # Go accepts these three deviations, so a proxy that has them works with kubectl.
+        # Go accepts these deviations, so a proxy that has them works with kubectl.
         self._parser.set_dangerous_leniencies(
-            lenient_chunked_length=True, lenient_optional_cr_before_lf=True, lenient_spaces_after_chunk_size=True
+            lenient_chunked_length=True,
+            lenient_headers=True,
+            lenient_keep_alive=True,
+            lenient_optional_cr_before_lf=True,
+            lenient_spaces_after_chunk_size=True,
         )
 
     def header(self, name: str, default: str = "") -> str:
@@ -94,7 +100,8 @@ class ResponseParser:
             self._pieces.append(data[upgrade.args[0] :])
         except httptools.HttpParserError as error:
             if not self.status:
-                raise InvalidResponse(str(error)) from None
+                is_ours = isinstance(error, httptools.HttpParserCallbackError)
+                raise InvalidResponse(str(error.__context__ if is_ours else error)) from None
             if not self.is_complete:
                 raise InvalidBody(str(error)) from None
             self.keeps_alive = False  # the server has sent more than its response
@@ -113,7 +120,7 @@ class ResponseParser:
         """Complete a body that only the end of the connection delimits (RFC 9112, section 6.3)."""
         if not self.status:
             raise ConnectionResetError("the server has closed the connection without a response")
-        if self.header("Content-Length") or self.header("Transfer-Encoding").lower().endswith("chunked"):
+        if self.header("Content-Length") or self.header("Transfer-Encoding"):
             raise ConnectionResetError("the response was truncated")
         self.is_complete, self.keeps_alive = True, False
 
@@ -141,6 +148,8 @@ class ResponseParser:
         status = self._parser.get_status_code()
         if status < 100:
             raise InvalidResponse("invalid status code")
+        if b"transfer-encoding" in self._headers and self.header("Transfer-Encoding").lower() != "chunked":
+            raise InvalidResponse("unsupported Transfer-Encoding")
         if status >= 200 or status == 101:
             self.status, self.is_complete = status, self._has_no_body()
             self.keeps_alive = not self.is_complete and self._parser.should_keep_alive()

@@ -100,7 +100,7 @@ class KubeconfigSource:
             url,
             Certificates.from_pem(authority, identity.certificate, identity.key),
             verify=not (cluster.insecure_skip_tls_verify and url.startswith("https:")),
-            proxy=proxy,
+            proxy=proxy and replace(proxy, tls_server_name=cluster.tls_server_name or None),  # as in Go
             tls_server_name=cluster.tls_server_name or None,
             disable_compression=cluster.disable_compression,
         )

@@ -43,14 +43,13 @@ class ApiClientSource:
         """See `EndpointSource.load`."""
         official: Any = self._configuration
         url, _ = split_url(official.host, "host")  # a host without a scheme would get the token in clear text
-        name = official.assert_hostname  # the name that the certificate must have, or False for any
         server = Server(
             url,
             _certificates(official),
             official.verify_ssl,
             _proxy(official, url),
-            name if isinstance(name, str) else official.tls_server_name,
-            verify_name=name is not False,
+            official.tls_server_name,
+            assert_hostname=official.assert_hostname,
             socket_options=SOCKET_OPTIONS if official.socket_options is None else official.socket_options,
         )
         return replace(make_endpoint(server, None, previous, failure), headers=self._authorization)

@@ -78,7 +78,9 @@ def _request(
     """Send a GET, or a POST of `form`. Return the status, and the JSON object of a successful response."""
     address, _ = split_url(url, "oidc: token_endpoint")
     method, body = ("POST", urlencode(form).encode()) if form else ("GET", None)
-    headers = {"Content-Type": "application/x-www-form-urlencoded"} if form else {}
+    headers = {"Accept-Encoding": "identity", "User-Agent": "pysedna informers"}
+    if form:
+        headers["Content-Type"] = "application/x-www-form-urlencoded"
     if login:
         headers["Authorization"] = login.authorization
     parts = urlsplit(url)

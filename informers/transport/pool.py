@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import weakref
-from collections.abc import Iterable
+from collections.abc import Collection
 from contextlib import suppress
 
 from informers.transport.connection import Connection
@@ -23,23 +23,25 @@ class Pool:
     def __init__(self, server: Server) -> None:
         self._dialer = Dialer(server)
         address = self._dialer.address
-        self._prefix, self._headers = address.path, [("Host", address.authority)]
+        self._prefix, self._headers = address.path, {"Host": address.authority}
         if server.proxy is not None and self._dialer.is_forwarded:
             self._prefix = f"http://{address.authority}{address.path}"
-            self._headers += server.proxy.headers.items()
+            self._headers |= server.proxy.headers
         # Urgent requests have their own connections. Other requests leave connections idle for long, and a load
         # balancer may drop those silently, so that each costs a whole timeout.
         self._idle, self._idle_for_urgent = _IdleConnections(), _IdleConnections()
         after_fork(self, Pool.reset)
 
     def send(
-        self, exchange: Exchange, method: str, target: str, headers: Iterable[tuple[str, str]], body: bytes | None
+        self, exchange: Exchange, method: str, target: str, headers: Collection[tuple[str, str]], body: bytes | None
     ) -> Response:
         """Send a request for a path with its query, and wait for the headers of the response.
 
         The caller has to release or close the response. Nothing is retried, and no redirect is followed.
         """
-        request = encode_request(method, self._prefix + target, [*self._headers, *headers], body)
+        given = dict(headers)
+        defaults = [header for header in self._headers.items() if header[0] not in given]
+        request = encode_request(method, self._prefix + target, [*defaults, *headers], body)
         exchange.remaining()
         idle = self._idle_for_urgent if is_urgent() else self._idle
         connection = idle.take() or self._dialer.connect(exchange)

@@ -19,26 +19,27 @@ from urllib.parse import urlsplit
 from informers.errors import ConfigError
 from informers.transport.urls import Login, split_url
 
-_SURROGATE = re.compile(r"[\ud800-\udfff]")
 _HOST_AND_PORT = re.compile(r"(\[.*\]|[^:]*):(\d*)")
 
 
 @dataclass(frozen=True, slots=True)
 class Proxy:
-    """The URL of a proxy, and the login that it requires. Only the official client configures the other fields."""
+    """The URL of a proxy, and the login that it requires.
+
+    :param tls_server_name: the name that the certificate of an HTTPS proxy must have, if that is not its host
+    :param extra_headers: only the official client configures these, and `tls_context`
+    """
 
     url: str
     login: Login | None = None
+    tls_server_name: str | None = None
     extra_headers: Mapping[str, str] = field(default_factory=dict, repr=False)
     tls_context: ssl.SSLContext | None = None
 
     @classmethod
     def parse(cls, url: str, setting: str) -> Self:
         """Parse a URL, which may contain a login. Raises a ConfigError that names `setting`."""
-        address, login = split_url(url, setting, ("http", "https", "socks5", "socks5h"))
-        if login and address.startswith("socks") and _SURROGATE.search(login.username + login.password):
-            raise ConfigError(f"{setting}: the login of a SOCKS proxy must be UTF-8")  # PySocks takes no bytes
-        return cls(address, login)
+        return cls(*split_url(url, setting, ("http", "https", "socks5", "socks5h")))
 
     @property
     def headers(self) -> dict[str, str]:

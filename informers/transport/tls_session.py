@@ -7,6 +7,9 @@ record of at most 16 KiB. A session in memory has neither limit. asyncio and tri
 from __future__ import annotations
 
 import ssl
+from typing import Any, cast
+
+from urllib3.util.ssl_match_hostname import match_hostname
 
 _RECORD = 1 << 14  # the most bytes that a TLS record carries
 _PIECE = 1 << 16  # bytes that are encrypted at a time, because the buffer of a session never shrinks
@@ -34,6 +37,13 @@ class TlsSession:
         except ssl.SSLWantReadError:
             return False
         return True
+
+    def check_name(self, name: str) -> None:
+        """Raise ssl.SSLError unless the server's verified certificate has this name. Call it after the handshake."""
+        try:
+            match_hostname(cast(Any, self._tls.getpeercert()), name)
+        except ValueError as error:
+            raise ssl.SSLError(ssl.SSL_ERROR_SSL, f"hostname mismatch: {error}") from None
 
     def encrypt(self, data: bytes) -> bytes:
         """Return the bytes to send for `data`, preceded by the messages that TLS itself has to send."""

@@ -29,6 +29,8 @@ RESPONSES = {
     "Connection: close": ("GET", HI.replace(OK, OK + b"Connection: close\r\n"), 200, b"hi", False),
     "no content": ("DELETE", b"HTTP/1.1 204 No Content\r\n\r\n", 204, b"", True),
     "HEAD": ("HEAD", OK + b"Content-Length: 5\r\n\r\n", 200, b"", False),
+    "an interim response of HTTP/1.0": ("GET", b"HTTP/1.0 100 Continue\r\n\r\n" + HI, 200, b"hi", True),
+    "a folded header": ("GET", HI.replace(OK, OK + b"X: a\r\n b\x01\r\n"), 200, b"hi", True),
     "an upgrade": ("GET", UPGRADE + b"frames", 101, b"frames", False),
     "line feeds without returns": ("GET", HI.replace(b"\r", b""), 200, b"hi", True),
     "chunks and a length": ("GET", CHUNKED[:-2] + b"Content-Length: 9\r\n\r\n2 \r\nhi\r\n0\r\n\r\n", 200, b"hi", True),
@@ -75,6 +77,7 @@ def test_only_the_headers_of_the_final_response_count():
         (CHUNKED + b"2\r\nhi\r\n", ConnectionResetError),
         (CHUNKED + b"zz\r\n", InvalidBody),
         (b"SSH-2.0\r\n", InvalidResponse),
+        (HI.replace(OK, OK + b"Transfer-Encoding: identity\r\n"), InvalidResponse),
         (b"HTTP/1.1 000 None\r\n\r\n", InvalidResponse),
         (OK + b"Content-Length: -1\r\n\r\n", InvalidResponse),
         pytest.param(OK + b"X: " + b"x" * 300_000, InvalidResponse, id="a header without end"),
@@ -99,8 +102,16 @@ def test_a_request_is_encoded(method, target, body, expected):
     assert encode_request(method, target, [("Host", "h")], body) == expected
 
 
-@pytest.mark.parametrize(("method", "value"), [("GET /secret", "v"), ("GET", "hunter2\r\nX: y"), ("GET", "hunter2\n")])
-def test_no_argument_can_add_a_line_to_a_request(method, value):
+@pytest.mark.parametrize(
+    ("method", "header"),
+    [
+        ("GET /secret", ("A", "v")),
+        ("GET", ("A", "hunter2\r\nX: y")),
+        ("GET", ("A", "hunter2\n")),
+        ("GET", ("X: a", "b")),
+    ],
+)
+def test_no_argument_can_change_the_structure_of_a_request(method, header):
     with pytest.raises(ValueError, match=r"^(method|headers): ") as caught:
-        encode_request(method, "/", [("Authorization", value)], None)
+        encode_request(method, "/", [header], None)
     assert "hunter2" not in str(caught.value)

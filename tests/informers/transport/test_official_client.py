@@ -87,3 +87,15 @@ def test_assert_hostname_decides_which_name_the_certificate_needs(serve, server_
         nullcontext() if is_accepted else pytest.raises(TlsError, match="mismatch"),
     ):
         client.raw("GET", "/x")
+
+
+@pytest.mark.parametrize("settings", [{"assert_hostname": False}, {"assert_hostname": "127.0.0.1"}], ids=str)
+def test_the_certificate_of_a_proxy_needs_the_name_of_the_proxy(serve, server_tls, certificates, settings):
+    proxy = serve(lambda connection, request: connection.answer({}, 403), tls=server_tls)
+    settings = settings | {"host": "https://api.invalid", "ssl_ca_cert": str(certificates / "ca.crt")}
+    with (
+        from_official(proxy=f"https://localhost:{proxy.port}", **settings) as client,
+        pytest.raises(TlsError, match="mismatch"),
+    ):
+        client.raw("GET", "/x")
+    assert proxy.asked == []

@@ -2,11 +2,11 @@
 
 import socket
 import threading
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 
 import pytest
 
-from informers import ApiError, ClientClosed
+from informers import ApiError, Client, ClientClosed, RequestTimeout
 from informers.transport.exchange import Exchange
 from tests.informers.transport.conftest import Connection
 
@@ -84,5 +84,27 @@ def test_a_large_body_arrives_completely(start, connect):
 
 def test_a_header_of_the_caller_replaces_ours_whatever_its_case(start, connect):
     server = start(lambda connection, request: connection.answer(b""))
-    connect(server).raw("GET", "/x", headers={"user-agent": "mine"})
-    assert server.asked[0].headers["user-agent"] == "mine"
+    headers = {"user-agent": "mine", "host": "other.test", "content-length": "2"}
+    connect(server).raw("PUT", "/x", body=b"{}", headers=headers)
+    assert server.asked[0].headers.items() >= headers.items()
+
+
+def test_a_socks_proxy_that_answers_slowly_cannot_stretch_the_deadline(kubeconfig):
+    def drip():
+        with listener.accept()[0] as sock, suppress(OSError):
+            sock.sendall(b"\5\0\5\0\0\3\xff")
+            while not has_ended.wait(0.05):
+                sock.sendall(b"a")
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        has_ended, proxy = threading.Event(), f"socks5://127.0.0.1:{listener.getsockname()[1]}"
+        (thread := threading.Thread(target=drip)).start()
+        try:
+            with (
+                Client.from_kubeconfig(kubeconfig("http://api.test", **{"proxy-url": proxy})) as client,
+                pytest.raises(RequestTimeout, match="proxy error: timed out while connecting"),
+            ):
+                client.raw("GET", "/x", timeout=0.4)
+        finally:
+            has_ended.set()
+            thread.join()
