@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import threading
 from collections.abc import Mapping
 from enum import Enum
@@ -16,7 +17,7 @@ from informers.cache.reflector_core import ReflectorConfig
 from informers.cache.shared_informer import SharedInformer
 from informers.cache.status import InformerMetricsProvider
 from informers.cache.wait_for_sync import wait_for_sync
-from informers.errors import InformerStopped
+from informers.errors import InformerStopped, RequestError
 from informers.list_watch import ListWatch
 from informers.objects.models import Kind, ModelT, as_kind
 from informers.objects.names import Namespaces, as_namespaces
@@ -24,6 +25,9 @@ from informers.objects.selectors import Fields, FieldSelector, Labels, LabelSele
 from informers.support.arguments import checked
 from workqueue.clock import Clock, Deadline, validate_delay
 from workqueue.fork import after_fork
+
+_log = logging.getLogger(__name__)
+_CONFIRM_ATTEMPTS = 3
 
 
 class _Default(Enum):
@@ -212,6 +216,20 @@ class SharedInformerFactory:
             for informer in self._informers.values():
                 informer.catch_up()
 
+    def confirm(self) -> bool:
+        """Call `SharedInformer.confirm` for all informers, and `catch_up` for those that it fails for. Blocks.
+
+        Informers that are created later catch up too. Returns whether all existing ones were confirmed.
+
+        :raises InformerStopped: the factory was stopped
+        """
+        with self._lock:
+            self._must_be_current = True
+        unconfirmed = [informer for informer in self.informers() if not _is_confirmed(informer)]
+        for informer in unconfirmed:
+            informer.catch_up()
+        return not unconfirmed
+
     def wait_for_sync(self, timeout: float | None = None) -> None:
         """Wait until all informers created so far have synced.
 
@@ -304,3 +322,12 @@ def _name(key: _Key) -> str:
     if key.variant:
         words.append(f"({key.variant})")
     return " ".join(words)
+
+
+def _is_confirmed(informer: SharedInformer) -> bool:
+    for _ in range(_CONFIRM_ATTEMPTS):
+        try:
+            return informer.confirm()
+        except RequestError as error:
+            _log.debug("%s: cannot confirm that the cache is current: %s", informer.name, error)
+    return False

@@ -173,6 +173,11 @@ class Reflector:
         if source is not self._shared_source:
             source.interrupt()
 
+    def list_versions(self) -> tuple[Versions, str] | None:
+        """Return `ListWatch.versions` of the source. It blocks the calling thread, but the watch goes on."""
+        self._counters.counts["lists"] += 1
+        return self._shared_source.versions(timeout=self._request_timeout)
+
     def stop(self, timeout: float | None = None) -> bool:
         """Stop the threads and wait for them. Return False if one is still in a request.
 

@@ -47,12 +47,13 @@ from informers.objects.compression import Compression
 from informers.objects.models import ObjectLike, as_object
 from informers.objects.names import check_scope
 from informers.objects.object import Object
-from informers.objects.resource_version import has_reached
+from informers.objects.resource_version import has_reached, is_numeric_version, is_older
 from informers.redaction import describe_exception, redact_record
 from informers.support.arguments import checked
 from workqueue.clock import Clock, Deadline, MonotonicClock, validate_delay, validate_time_limit
 from workqueue.fork import after_fork
 
+_SILENT_SECONDS = 2.0  # without an event, although one is missing
 _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 
@@ -374,6 +375,54 @@ class SharedInformer:
         with self._lock:
             self._behind_since = time.monotonic()
             self._catch_up_sources()
+
+    def confirm(self) -> bool:
+        """Wait until the cache is at least as new as the server is now. Return False if that cannot be confirmed.
+
+        Unlike `catch_up`, this holds back no reader and interrupts no watch. It compares the cache with a list of the
+        metadata, and waits as long as the watch delivers what is missing. After False, call `catch_up`: the watch may
+        have gone silent.
+
+        :raises RequestError: the list has failed
+        :raises InformerStopped: the informer was stopped
+        """
+        for namespace, reflector in self._reflectors.items():
+            if (failure := reflector.failure) is not None and failure.kind.is_permanent:
+                continue  # such as a kind that is not served. Catching up could not make this source any newer
+            if not (self.is_current(namespace) and self._confirm_source(reflector, self._sinks[namespace])):
+                return False
+        return True
+
+    def _confirm_source(self, reflector: Reflector, sink: QueueSink) -> bool:
+        before = sink.version
+        versions, version = reflector.list_versions() or ({}, "")
+        if not is_numeric_version(version) or is_older(version, before):  # etcd may have been restored
+            return False
+        # A watch delivers in order. So if it has reached the newest object, only deletions can be missing.
+        newest = max((each for _, each in versions.values()), key=lambda each: (len(each), each), default=before)
+        deleted: list[Object] | None = None
+
+        def is_done() -> bool:
+            nonlocal deleted
+            if not has_reached(sink.version, newest) or len(self._fifo):
+                return False
+            cached = [obj for obj in self._indexer.list() if sink.covers(obj.key)] if deleted is None else deleted
+            deleted = [
+                obj
+                for obj in cached
+                if obj.key not in versions and has_reached(version, obj.resource_version)
+                if self._indexer.get(obj.key) is obj
+            ]
+            return not deleted
+
+        while True:
+            passed = sink.version
+            try:
+                self._wait(is_done, _SILENT_SECONDS, "the changes that a list has shown")
+                return True
+            except Timeout:
+                if sink.version == passed and not len(self._fifo):
+                    return False
 
     def _catch_up_sources(self) -> None:
         self._behind = frozenset(self._reflectors)

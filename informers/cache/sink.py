@@ -127,8 +127,12 @@ class QueueSink:
         """See `Sink`."""
         return {obj.key: (obj.uid, obj.resource_version) for obj in self._fifo.outcome(self._namespace)}
 
+    def covers(self, key: ObjectKey) -> bool:
+        """Whether objects with this key come from this sink."""
+        return self._namespace is None or key.namespace == self._namespace
+
     def _check(self, key: ObjectKey) -> None:
-        if self._namespace is None or key.namespace == self._namespace:
+        if self.covers(key):
             return
         if not key.namespace:
             # Every source would list all objects, and deletes could not be detected.
