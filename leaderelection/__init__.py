@@ -22,7 +22,7 @@ does no I/O and starts no threads. With a `ShardElector`, all replicas work, eac
 from __future__ import annotations
 
 from leaderelection.config import Config
-from leaderelection.core import FencingToken, Record, Version
+from leaderelection.core import FencingToken, Patch, Record, Version
 from leaderelection.elector import LeaderElector
 from leaderelection.errors import (
     AlreadyRunning,
@@ -39,12 +39,13 @@ from leaderelection.errors import (
 )
 from leaderelection.fencing import fenced_update
 from leaderelection.leadership import ElectionEvent, ElectionEventType, Leadership
-from leaderelection.lock import Changes, LeaseLock, Lock, MemoryLock, WatchableLock
+from leaderelection.lock import Changes, LeaseLock, Lock, MemoryLock, PatchableLock, WatchableLock
 from leaderelection.shard_elector import Assignment, ShardElector
-from leaderelection.shards import BUCKETS, bucket_of
+from leaderelection.shards import BUCKETS, Ability, bucket_of
 
 __all__ = [
     "BUCKETS",
+    "Ability",
     "AlreadyRunning",
     "Assignment",
     "Changes",
@@ -64,6 +65,8 @@ __all__ = [
     "MemoryLock",
     "NotLeading",
     "NotRenewed",
+    "Patch",
+    "PatchableLock",
     "Record",
     "ShardElector",
     "Superseded",

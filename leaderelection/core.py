@@ -26,12 +26,13 @@ Why it is safe:
 from __future__ import annotations
 
 from collections import OrderedDict
+from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from leaderelection.config import Config
 
-__all__ = ["ElectorCore", "FencingToken", "Record", "Term", "Version", "Write", "token_of", "version_number"]
+__all__ = ["ElectorCore", "FencingToken", "Patch", "Record", "Term", "Version", "Write", "token_of", "version_number"]
 
 _REMEMBERED_WRITES = 16
 
@@ -65,13 +66,14 @@ class Record:
     """Set by the lock; empty in a record to write."""
     origin: object = field(default=None, compare=False, repr=False)
     """Private to the lock, which gets it back when this record is replaced."""
-    table: str = ""
-    """Which replica holds which buckets, as written by a `ShardElector`; empty in leader election."""
+    table: Mapping[str, str] = field(default_factory=dict, hash=False)
+    """The entries that sharded replicas write, by name; empty in leader election."""
 
     def __post_init__(self) -> None:
-        for name in ("holder", "table"):
-            if not isinstance(value := getattr(self, name), str):
-                raise TypeError(f"{name} must be a str, not {value!r}")
+        if not isinstance(self.holder, str):
+            raise TypeError(f"holder must be a str, not {self.holder!r}")
+        if not isinstance(self.table, Mapping) or not all(isinstance(text, str) for text in self.table.values()):
+            raise TypeError(f"table must be a mapping of str, not {self.table!r}")
         if not isinstance(self.transitions, int):
             raise TypeError(f"transitions must be an int, not {self.transitions!r}")
         for name in ("lease_duration", "acquire_time", "renew_time"):
@@ -86,13 +88,38 @@ class Record:
 
 
 @dataclass(frozen=True, slots=True)
+class Patch:
+    """A change of some parts of a record. It depends only on the parts that it tests, so others may write the rest."""
+
+    holder: str
+    """The holder that the record must have."""
+    tested: Mapping[str, str]
+    """The entries that `Record.table` must have, with their values."""
+    entries: Mapping[str, str | None]
+    """The entries to set, or with None to remove. An entry that is removed is also tested."""
+    fields: Mapping[str, Any]
+    """New values for other fields of `Record`, such as "renew_time"."""
+
+    def apply_to(self, record: Record) -> Record | None:
+        """Return the changed record, or None if a test fails.
+
+        :param record: the stored record
+        """
+        if record.holder != self.holder or not self.tested.items() <= record.table.items():
+            return None
+        table = {name: text for name, text in {**record.table, **self.entries}.items() if text is not None}
+        return replace(record, table=table, **self.fields)
+
+
+@dataclass(frozen=True, slots=True)
 class Write:
-    """A write to send: create the record if `replaces` is None, otherwise replace exactly that version."""
+    """A write to send: `patch` if there is one. Otherwise create the record, or replace exactly version `replaces`."""
 
     record: Record
     replaces: Version | None
     acquires: bool
     """True if it starts a term."""
+    patch: Patch | None = None
 
 
 class FencingToken(NamedTuple):

@@ -391,7 +391,7 @@ class LeaderElector:
         """
         try:
             with self._core_locked() as core:
-                write = core.begin(self._clock.now(), _wall())
+                write = core.begin(self._clock.now(), wall_time())
                 leading = core.term is not None
             if write is not None:
                 try:
@@ -405,17 +405,22 @@ class LeaderElector:
             record = None if found is None else self._require_record(found)
             self._last_error = ""
             with self._core_locked() as core:
-                write = core.on_read(record, self._clock.now(), _wall())
+                write = core.on_read(record, self._clock.now(), wall_time())
             if write is not None:
                 self._write(write)
-        except LockConflict as error:
-            self._on_conflict(error)
         except Exception as error:  # noqa: BLE001 - any exception of a lock is a failed attempt, which is repeated
-            self._report.attempt_failed(error)
-            self._failed_attempts += 1
-            self._last_error = describe(error)
-            return error.retry_after if isinstance(error, LockError) else 0.0
+            return self._on_failure(error)
         return 0.0
+
+    def _on_failure(self, error: Exception) -> float:
+        """Report a failed attempt, and return the seconds that the server asked to wait."""
+        if isinstance(error, LockConflict):
+            self._on_conflict(error)
+            return 0.0
+        self._report.attempt_failed(error)
+        self._failed_attempts += 1
+        self._last_error = describe(error)
+        return error.retry_after if isinstance(error, LockError) else 0.0
 
     def _on_conflict(self, error: LockConflict) -> None:
         self._report.attempt_failed(error)
@@ -424,10 +429,7 @@ class LeaderElector:
         timeout = self._timeout()
         with self._changed:
             self._core.on_write(write, self._clock.now())
-        if write.replaces is None:
-            stored = self._require_record(self._lock.create(write.record, timeout))
-        else:
-            stored = self._require_record(self._lock.update(write.record, write.replaces, timeout))
+        stored = self._require_record(self._send(write, timeout))
         self._last_error = ""
         with self._core_locked() as core:
             core.on_write_response(stored, self._clock.now())
@@ -438,6 +440,11 @@ class LeaderElector:
                 self.name,
                 stored.lease_duration,
             )
+
+    def _send(self, write: Write, timeout: float) -> Record:
+        if write.replaces is None:
+            return self._lock.create(write.record, timeout)
+        return self._lock.update(write.record, write.replaces, timeout)
 
     def _require_record(self, answer: object) -> Record:
         """Return `answer` if it is a record; raises `LockError` otherwise."""
@@ -457,26 +464,34 @@ class LeaderElector:
         if not self._release_on_stop or not self._core.may_hold():
             return
         until = self._clock.now() + self.config.attempt_timeout
+        record = self._record_to_release()
         for _ in range(self._release_attempts):
-            left = until - self._clock.now()
-            if left <= 0:
+            if self._clock.now() >= until:
                 break
             try:
-                found = self._lock.get(left)
-                write = self._core.release(None if found is None else self._require_record(found), _wall())
-                if write is None or write.replaces is None:
-                    return
-                left = max(until - self._clock.now(), 0.001)
-                stored = self._require_record(self._lock.update(write.record, write.replaces, left))
+                if record is None and (found := self._lock.get(until - self._clock.now())) is not None:
+                    record = self._require_record(found)
+                while (write := self._core.release(record, wall_time())) is not None:
+                    record = self._require_record(self._send(write, max(until - self._clock.now(), 0.001)))
+                    self._on_released(record)
             except Exception as error:  # noqa: BLE001 - it is tried again, and the lease expires otherwise
                 level = logging.DEBUG if isinstance(error, LockConflict) else logging.WARNING
                 _log.log(level, "%s: could not release the lease: %s", self.name, describe(error))
-                continue
-            with self._core_locked() as core:
-                core.on_release_response(stored, self._clock.now())
-            self._report.event(ElectionEventType.RELEASED, stored.transitions, f"{self.identity} released the lease")
-            return
+                record = None
+            else:
+                return
         _log.warning("%s: the lease was not released and will expire", self.name)
+
+    def _record_to_release(self) -> Record | None:
+        """Return the record on which a release can be based without a read, if there is one."""
+        return None
+
+    def _on_released(self, stored: Record) -> None:
+        is_first = self._core.may_hold()
+        with self._core_locked() as core:
+            core.on_release_response(stored, self._clock.now())
+        if is_first:
+            self._report.event(ElectionEventType.RELEASED, stored.transitions, f"{self.identity} released the lease")
 
     def _resign(self) -> None:
         """End the term voluntarily, if there is one."""
@@ -508,8 +523,8 @@ class LeaderElector:
             loss = self._core.loss
             if loss and self._clock.now() >= leadership.deadline:
                 loss += " (renew_deadline)"
-            if loss and self._last_error:
-                loss += f"; last error: {self._last_error}"
+            if loss:
+                loss += self._describe_failures()
             leadership.end(loss or "the elector has stopped", lost=bool(loss))
             self._set_leading(False)
             if loss:
@@ -521,6 +536,10 @@ class LeaderElector:
         self._changed.notify_all()
         return calls
 
+    def _describe_failures(self) -> str:
+        """Return what to append to the reason for a lost lease."""
+        return f"; last error: {self._last_error}" if self._last_error else ""
+
     def _set_leading(self, leads: bool) -> None:
         self._report.measure(lambda metrics: metrics.leading(leads))
 
@@ -529,6 +548,6 @@ class LeaderElector:
         self._report.measure(lambda metrics: metrics.margin(margin))
 
 
-def _wall() -> int:
+def wall_time() -> int:
     """Return the wall clock in microseconds since 1970. It is written to the record, never used for decisions."""
     return time.time_ns() // 1000

@@ -2,7 +2,8 @@
 
 A lock reads and writes one record with compare-and-swap and decides nothing. Any exception counts as a failed attempt;
 only `LockConflict` guarantees that a write was not applied. A lock that can also be watched (`WatchableLock`) lets
-candidates take over right after a release.
+candidates take over right after a release. Sharded replicas need a lock that can also change a part of the record
+(`PatchableLock`).
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ from informers import (
     ConflictError,
     ForbiddenError,
     InformersError,
+    InvalidError,
     InvalidNameError,
     KeyLike,
     KindNotFoundError,
@@ -37,14 +39,21 @@ from informers import (
 from informers.objects import as_key, check_namespace, format_micro_time, parse_micro_time
 from informers.support import checked
 from informers.transport import urgent
-from leaderelection.core import Record, Version
+from leaderelection.core import Patch, Record, Version
 from leaderelection.errors import FailureReason, LockConflict, LockError
 
 if TYPE_CHECKING:
     from informers import ListWatch, Object, WatchStream
 
 
-_TABLE_ANNOTATION = "leaderelection.pysedna.io/shards"
+_TABLE_PREFIX = "shards.leaderelection.pysedna.io/"  # each entry of the table is an annotation
+_SPEC_FIELDS = {
+    "holder": "holderIdentity",
+    "transitions": "leaseTransitions",
+    "lease_duration": "leaseDurationSeconds",
+    "acquire_time": "acquireTime",
+    "renew_time": "renewTime",
+}
 _CONNECT_SECONDS = 10.0
 _WATCH_SECONDS = 60.0  # so that a dead connection is replaced soon
 
@@ -117,7 +126,20 @@ class WatchableLock(Lock, Protocol):
         """
 
 
-class LeaseLock(WatchableLock):
+@runtime_checkable
+class PatchableLock(Lock, Protocol):
+    """A lock that stores `Record.table`, and lets several processes change different entries without conflicts."""
+
+    def patch(self, patch: Patch, timeout: float) -> Record:
+        """Replace the record with `patch.apply_to(record)` in one step, and return it as stored.
+
+        :param patch: the tests and the changes
+        :param timeout: seconds that the whole call may take
+        :raises LockConflict: a test has failed, or there is no record
+        """
+
+
+class LeaseLock(WatchableLock, PatchableLock):
     """A lock in a `coordination.k8s.io/v1` Lease, in the format of client-go. Thread-safe.
 
     It writes only the fields of the election and keeps labels, annotations and all other fields of the Lease. If a
@@ -175,6 +197,22 @@ class LeaseLock(WatchableLock):
             except (ConflictError, NotFoundError) as error:
                 raise LockConflict(f"{self} was changed or deleted in the meantime") from error
 
+    def patch(self, patch: Patch, timeout: float) -> Record:
+        """See `PatchableLock.patch`. Sends a JSON patch, and needs the permission to patch this Lease.
+
+        :param patch: the tests and the changes
+        :param timeout: seconds that the whole call may take
+        :raises LockConflict: a test has failed, or there is no Lease
+        """
+        with self._errors(), urgent():
+            try:
+                return _record(self._leases.patch(self.key, _json_patch(patch), type="json", timeout=timeout))
+            except (ConflictError, InvalidError, NotFoundError) as error:
+                # The server answers a failed test with status 422. If it rejects the result instead, it names a cause.
+                if isinstance(error, InvalidError) and error.causes:
+                    raise
+                raise LockConflict(f"{self} was changed or deleted in the meantime") from error
+
     def watch(self, version: Version) -> Changes:
         """See `WatchableLock.watch`. Needs the permission to watch this Lease.
 
@@ -230,23 +268,39 @@ class _LeaseChanges:
 
 
 def _spec(record: Record) -> dict[str, Any]:
-    spec: dict[str, Any] = {"holderIdentity": record.holder, "leaseTransitions": record.transitions}
-    if record.lease_duration is not None:
-        spec["leaseDurationSeconds"] = record.lease_duration
-    if record.acquire_time is not None:
-        spec["acquireTime"] = format_micro_time(record.acquire_time)
-    if record.renew_time is not None:
-        spec["renewTime"] = format_micro_time(record.renew_time)
-    return spec
+    return _spec_fields({name: getattr(record, name) for name in _SPEC_FIELDS})
+
+
+def _spec_fields(values: Mapping[str, Any]) -> dict[str, Any]:
+    """Convert some fields of a record to the fields of a Lease's spec."""
+    return {
+        _SPEC_FIELDS[name]: format_micro_time(value) if name.endswith("_time") else value
+        for name, value in values.items()
+        if value is not None
+    }
+
+
+def _json_patch(patch: Patch) -> list[dict[str, Any]]:
+    def path(entry: str) -> str:
+        return "/metadata/annotations/" + (_TABLE_PREFIX + entry).replace("~", "~0").replace("/", "~1")
+
+    operations = [{"op": "test", "path": "/spec/holderIdentity", "value": patch.holder}]
+    operations += [{"op": "test", "path": path(name), "value": text} for name, text in patch.tested.items()]
+    for name, text in patch.entries.items():
+        operations.append({"op": "remove", "path": path(name)} if text is None else _add(path(name), text))
+    return operations + [_add(f"/spec/{name}", value) for name, value in _spec_fields(patch.fields).items()]
+
+
+def _add(path: str, value: object) -> dict[str, Any]:
+    return {"op": "add", "path": path, "value": value}  # this also replaces an existing value
 
 
 def _annotate(lease: dict[str, Any], record: Record) -> None:
-    """Store the record's table in the Lease, or remove an old one."""
-    metadata = lease["metadata"]
-    if record.table:
-        metadata["annotations"] = {**(metadata.get("annotations") or {}), _TABLE_ANNOTATION: record.table}
-    elif metadata.get("annotations"):
-        metadata["annotations"].pop(_TABLE_ANNOTATION, None)
+    """Replace the table in the Lease with that of the record."""
+    stored = lease["metadata"].pop("annotations", None) or {}
+    others = {name: value for name, value in stored.items() if not name.startswith(_TABLE_PREFIX)}
+    if annotations := others | {_TABLE_PREFIX + name: text for name, text in record.table.items()}:
+        lease["metadata"]["annotations"] = annotations
 
 
 def _record(lease: Object) -> Record:
@@ -265,11 +319,15 @@ def _record(lease: Object) -> Record:
         transitions=max(transitions, 0) if type(transitions) is int else 0,
         version=Version(lease.uid, lease.resource_version),
         origin=lease,
-        table=str(lease.annotations.get(_TABLE_ANNOTATION, "")),
+        table={
+            name.removeprefix(_TABLE_PREFIX): str(text)
+            for name, text in lease.annotations.items()
+            if name.startswith(_TABLE_PREFIX)
+        },
     )
 
 
-class MemoryLock(Lock):
+class MemoryLock(PatchableLock):
     """A lock in memory, for tests: it has versions and conflicts like a Lease. Thread-safe.
 
     It starts released, so that the first candidate leads at once.
@@ -297,6 +355,12 @@ class MemoryLock(Lock):
     def update(self, record: Record, version: Version, timeout: float) -> Record:
         with self._lock:
             if self._record is None or self._record.version != version:
+                raise LockConflict(f"{self} was changed or deleted in the meantime")
+            return self._store(record)
+
+    def patch(self, patch: Patch, timeout: float) -> Record:
+        with self._lock:
+            if self._record is None or (record := patch.apply_to(self._record)) is None:
                 raise LockConflict(f"{self} was changed or deleted in the meantime")
             return self._store(record)
 

@@ -1,8 +1,8 @@
 """`ShardElector`: lets all replicas work, each on the keys in its buckets.
 
 It is a `LeaderElector` with the rules of `leaderelection.shards`: a term is the time for which this replica is a member
-of the table. It adds only what several writers need: it watches the lock during the term, and it writes early after a
-conflict or when buckets can move.
+of the table. It adds only what several writers need: it watches the lock during the term, it sends a claim after a
+renewal if one is due, and it writes early after a conflict or when buckets can move.
 """
 
 from __future__ import annotations
@@ -16,12 +16,12 @@ from typing import Any
 
 from informers.support import checked
 from leaderelection.config import Config
-from leaderelection.core import Record
-from leaderelection.elector import LeaderElector
-from leaderelection.errors import LockConflict
-from leaderelection.lock import Lock
+from leaderelection.core import Record, Write
+from leaderelection.elector import LeaderElector, wall_time
+from leaderelection.errors import FailureReason, LockConflict
+from leaderelection.lock import PatchableLock
 from leaderelection.release_watcher import ReleaseWatcher
-from leaderelection.shards import BUCKETS, LEADER, ShardCore
+from leaderelection.shards import BUCKETS, LEADER, Ability, ShardCore
 
 _log = logging.getLogger(__name__)
 _SPREAD = 0.2  # seconds over which members spread their early writes
@@ -52,7 +52,7 @@ class ShardElector(LeaderElector):
     One member is also the leader, for work that must run once; `is_leader`, `leader` and the fencing token refer to
     that role. A `LeaderElector` on the same lock waits until all members are gone, and they wait for it.
 
-    :param lock: stores the table; it must keep `Record.table`
+    :param lock: stores the table, as a `LeaseLock` does
     :param identity: the name of this process; must be unique for each run of it
     :param config: lease duration, renew deadline and retry period
     :param on_assigned: called with each `Assignment`, in order, on the thread that renews the lease, so it must not
@@ -63,12 +63,12 @@ class ShardElector(LeaderElector):
 
     _core: ShardCore
     _core_type = ShardCore
-    _release_attempts = 20  # when all replicas stop together, each conflicts with all others
+    _lock: PatchableLock
 
     @checked
     def __init__(
         self,
-        lock: Lock,
+        lock: PatchableLock,
         identity: str,
         config: Config = Config(),  # noqa: B008 - immutable
         *,
@@ -80,6 +80,7 @@ class ShardElector(LeaderElector):
         self._table_watcher = ReleaseWatcher(lock, self.name, self._on_lock_change)
         self._watched: Record | None = None  # the last change that a watch reported since the last attempt
         self._told_held = self._told_draining = frozenset[int]()
+        self._conflicts = 0  # since the last acknowledged write
 
     @property
     def buckets(self) -> frozenset[int]:
@@ -91,17 +92,39 @@ class ShardElector(LeaderElector):
     def members(self) -> dict[str, int]:
         """The number of buckets of each replica, as last seen."""
         with self._changed:
-            return {name: len(member.buckets - {LEADER}) for name, member in self._core.table.items() if name}
+            members = [each for each in self._core.table.values() if each.identity and each.lease_duration]
+        return {member.identity: len(member.buckets - {LEADER}) for member in members}
+
+    @property
+    def highest_ability(self) -> Ability:
+        """The highest ability of any member, as last seen."""
+        with self._changed:
+            return max((member.ability for member in self._core.table.values()), default=Ability.NONE)
 
     @checked
     def drained(self, buckets: Iterable[int]) -> None:
         """Confirm that all work on `buckets` has ended, so that other replicas can take them. Does not block.
 
-        :param buckets: some or all of those in `Assignment.drain`; others are ignored
+        :param buckets: some or all of those in `Assignment.drain`. Others are ignored, unless this replica has
+            offered `Ability.NONE`
         """
         with self._changed:
             if self._core.drained(buckets):
                 self._told_held, self._told_draining = self._core.held, self._core.draining
+                self._write_soon()
+
+    @checked
+    def offer(self, ability: Ability) -> None:
+        """Say how much of its work this replica can do, which decides its share. Does not block.
+
+        A replica starts with `Ability.FULL`. If it loses its share, `on_assigned` asks it to drain its buckets.
+
+        :param ability: use `Ability.NONE` when the replica begins to stop, so that each bucket moves as soon as its own
+            work has ended. The replica stays the leader until its term ends
+        """
+        with self._changed:
+            if ability is not self._core.ability:
+                self._core.ability = ability
                 self._write_soon()
 
     def _renew(self) -> None:
@@ -112,7 +135,9 @@ class ShardElector(LeaderElector):
 
     def _attempt(self) -> float:
         retry_after = super()._attempt()
-        if self._last_error:  # a server in trouble gets no further request
+        if not (self._last_error or self._conflicts):  # a server in trouble gets no further request
+            retry_after = self._claim()
+        if self._last_error:
             return retry_after
         if self._attempting:
             self._watch_table()
@@ -122,6 +147,34 @@ class ShardElector(LeaderElector):
                 self._write_soon()
             self._watched = None
         return retry_after
+
+    def _claim(self) -> float:
+        """Send a claim if one is due. Returns the seconds that the server asked to wait, usually 0."""
+        with self._core_locked():
+            write = self._core.claim(self._clock.now(), wall_time())
+        try:
+            if write is not None:
+                self._write(write)
+        except Exception as error:  # noqa: BLE001 - any exception of a lock is a failed attempt, which is repeated
+            return self._on_failure(error)
+        return 0.0
+
+    def _send(self, write: Write, timeout: float) -> Record:
+        try:
+            stored = super()._send(write, timeout) if write.patch is None else self._lock.patch(write.patch, timeout)
+        except LockConflict:
+            self._conflicts += 1
+            self._report.measure(lambda metrics: metrics.attempt_failed(FailureReason.CONFLICT))
+            raise
+        self._conflicts = 0
+        return stored
+
+    def _record_to_release(self) -> Record | None:
+        return self._core.observed  # the write tests only our own entry, so the record need not be current
+
+    def _describe_failures(self) -> str:
+        conflicts = f"; writes that met a conflict since the last renewal: {self._conflicts}" if self._conflicts else ""
+        return conflicts + super()._describe_failures()
 
     def _watch_table(self) -> None:
         if (seen := self._core.observed) is not None:
@@ -136,6 +189,7 @@ class ShardElector(LeaderElector):
     def _on_conflict(self, error: LockConflict) -> None:
         _log.debug("%s: another replica wrote the table first: %s", self.name, error)
         with self._changed:
+            self._core.on_conflict()
             self._write_soon()
 
     def _write_soon(self) -> None:

@@ -1,20 +1,32 @@
 """The rules of sharding as a pure state machine: which replica holds which buckets of keys.
 
-The lock stores a table of members and their buckets. It is valid only while the holder is `SHARDED`. Each member renews
-its own entry, and with it the lock, so a plain elector sees a leader that is alive. `ShardCore` is driven like
-`ElectorCore`; its term is the time for which this process is a member.
+The lock stores a table, which is valid only while the holder is `SHARDED`. Each member has an entry that lists its
+buckets, and the *roster* lists the names of the entries. `ShardCore` is driven like `ElectorCore`; its term is the time
+for which this process is a member. It sends two kinds of writes:
+
+- A *renewal* rewrites the member's own entry, and tests only that entry and the holder. So staying a member never
+  depends on winning against another member. A renewal may list fewer buckets than before, but never more.
+- A *claim* joins, takes buckets, or removes expired entries. It also tests the roster, and gives the roster a value
+  that it has never had. So of all claims that were planned on the same roster, only one succeeds.
 
 Why no two replicas hold a bucket at the same time, if `Config.margin` is not negative:
 
 - A member holds a bucket only after a write that lists it was acknowledged, and lists it in every write until the work
   on it has ended. It holds nothing after its deadline, which counts from when its last acknowledged write was *sent*.
-- A member takes only buckets that no other entry lists. Each write names the version that it replaces.
-- An entry is removed by its member, or by a process that saw it unchanged for the entry's lease duration, on its own
-  clock. The lease duration of the lock is the longest in the table, so a plain elector waits for every member.
-- A table starts empty only where a plain elector could acquire the lock. A member that sees another holder stops.
-- If the lock was deleted, or the table is unreadable or lacks this member's last write, any bucket may be held by a
-  replica that is not listed. The writer then adds an entry that lists all buckets and expires like any other. Until
-  then members keep what they hold and list it again, but no bucket is free.
+- A claim takes only buckets that no remaining entry lists. Only another claim could have added one of them since the
+  table was read, and then the test of the roster fails.
+- Each write tests the member's entry if there is one, and the roster otherwise. So a write that arrives late cannot
+  undo a newer one.
+- An entry is removed if its member has left, or by a process that saw it unchanged for the entry's lease duration, on
+  its own clock. The removal tests the value that was seen, so it fails if the member has renewed meanwhile.
+- Every write changes the lock's renew time, and the lock's lease duration is the longest in the table. So a plain
+  elector sees a leader that is alive, and waits for every member. A member that sees another holder stops.
+- A table starts empty only where a plain elector could acquire the lock.
+- If an entry is unreadable, or the roster names an entry that is missing, its member may hold any bucket. Such an entry
+  counts as listing all buckets, and expires after the lock's lease duration. Until then members keep what they hold,
+  but no bucket is free.
+- If the lock was deleted, the roster is unreadable, or the table lacks this member's last write, any replica may be
+  missing from the table. The next claim then adds a name without an entry to the roster, which has the same effect.
 
 A table that was restored from a backup looks valid to a process that has not written since. As with leader election,
 the API servers must stay down for one lease duration.
@@ -22,17 +34,19 @@ the API servers must stay down for one lease duration.
 
 from __future__ import annotations
 
-import zlib
-from collections.abc import Iterable
+import enum
+import hashlib
+from collections.abc import Iterable, Mapping
 from dataclasses import replace
-from typing import Annotated
+from functools import lru_cache
+from typing import Annotated, Any
 
 import msgspec
 
 from informers import KeyLike
 from informers.objects import as_key
 from leaderelection.config import Config
-from leaderelection.core import ElectorCore, Record, Term, Write, token_of
+from leaderelection.core import ElectorCore, Patch, Record, Term, Write, token_of
 
 BUCKETS = 128
 """The number of buckets. Replicas beyond this number get none."""
@@ -41,32 +55,55 @@ LEADER = BUCKETS
 SHARDED = "pysedna.io/sharded"
 """The holder of a lock that stores a table."""
 
+ROSTER = "roster"
+
 _ALL = frozenset(range(LEADER + 1))
-_UNKNOWN = ""  # the name of the entry that stands for replicas that may be missing from the table
 
 
 def bucket_of(key: KeyLike) -> int:
     """Return the bucket of a key, from 0 to 127. It is the same in every process and version.
 
+    The bucket is the first byte of the key's SHA-256 hash, modulo 128. So similar names get unrelated buckets.
+
     :param key: an `informers.ObjectKey`, an object, or any text, such as "namespace/name"
     """
-    return zlib.crc32((key if isinstance(key, str) else str(as_key(key))).encode()) % BUCKETS
+    return hashlib.sha256((key if isinstance(key, str) else str(as_key(key))).encode()).digest()[0] % BUCKETS
+
+
+class Ability(enum.IntEnum):
+    """How much of its work a replica can do. The members with the highest ability share the buckets and the lead."""
+
+    NONE = 0
+    """The replica is stopping, or cannot work at all. It gets no bucket."""
+    PARTIAL = 1
+    """The replica can do a part of its work. It gets buckets only while no member can do all of the work."""
+    FULL = 2
+    """The replica can do all of its work."""
 
 
 class Member(msgspec.Struct, frozen=True, rename="camel"):
-    """An entry of the table. Its times only identify the process and the write; they are not compared with a clock."""
+    """An entry of the table. `renew_time` only identifies the write, and is not compared with a clock.
 
-    start_time: int
+    A `lease_duration` of 0 means that the member has left.
+    """
+
+    identity: str
     renew_time: int
-    lease_duration: Annotated[int, msgspec.Meta(ge=1, lt=2**31)]
+    lease_duration: Annotated[int, msgspec.Meta(ge=0, lt=2**31)]
     buckets: frozenset[Annotated[int, msgspec.Meta(ge=0, le=LEADER)]]
+    ability: Ability = Ability.NONE
+
+
+class _Roster(msgspec.Struct, frozen=True):
+    members: frozenset[str]
+    claim: str  # identifies the write
 
 
 Table = dict[str, Member]
 
 
 class ShardCore(ElectorCore):
-    """The state of one replica. Not thread-safe."""
+    """The state of one replica. Not thread-safe. After each acknowledged write, ask `claim` for a further one."""
 
     def __init__(self, identity: str, config: Config) -> None:
         super().__init__(identity, config)
@@ -74,11 +111,15 @@ class ShardCore(ElectorCore):
         """The buckets that this process may work on until the deadline of its term."""
         self.draining: frozenset[int] = frozenset()
         """The held buckets that it gives up once they are `drained`."""
+        self.ability = Ability.FULL
+        """What the next write tells the other members."""
         self.table: Table = {}
-        """The table as last seen; empty if there is none or it is unreadable."""
-        self._seen_at: dict[tuple[str, str, Member], float] = {}  # by uid of the lock, name and entry
-        self._start_time = 0
+        """The members as last seen, by the names of their entries."""
+        self.name = ""
+        """The name of this member's entry. It differs between two processes with the same identity."""
+        self._seen_at: dict[tuple[str, str, str | None], float] = {}  # by uid of the lock, name and text of the entry
         self._taking: frozenset[int] = frozenset()  # the free buckets that the pending write claims
+        self._must_read = False
 
     def leads(self, now: float) -> bool:
         """Return True if this process is a member and the leader at time `now`."""
@@ -89,11 +130,11 @@ class ShardCore(ElectorCore):
         """The leader as last seen, which is a member or a plain elector; empty if there is none."""
         if super().holder != SHARDED:
             return super().holder
-        return next((name for name, member in self.table.items() if name and LEADER in member.buckets), "")
+        return next((each.identity for each in self.table.values() if each.identity and LEADER in each.buckets), "")
 
     def drained(self, buckets: Iterable[int]) -> bool:
-        """Give up those of `buckets` that are draining. Returns True if there are any."""
-        done = self.draining.intersection(buckets)
+        """Give up those of `buckets` that are draining; with `Ability.NONE`, all are. Return whether there are any."""
+        done = (self.held - {LEADER} if self.ability is Ability.NONE else self.draining).intersection(buckets)
         self.held -= done
         self.draining -= done
         return bool(done)
@@ -102,110 +143,211 @@ class ShardCore(ElectorCore):
         """Return True if an attempt would join, take buckets or drain some, judging by `record`."""
         if self.term is None:
             return record.holder in ("", SHARDED)
-        table = _read(record)
-        return self.identity in table and bool(self._takeable(table) or self._surplus(table))
+        table = {name: member for name, member in self._read(record).items() if member.lease_duration}
+        return self.name in table and bool(self._takeable(table) or self._surplus(table))
 
-    def begin(self, now: float, wall: int) -> None:
-        """Start an attempt. It always reads first, since the other members write too."""
+    def begin(self, now: float, wall: int) -> Write | None:
+        """Start an attempt. Returns the renewal to send at once, or None if the lock must be read first."""
         self.expire(now)
+        if self.term is None or self._gone or self._must_read or not self._is_listed():
+            return None
+        return self._renewal_of_entry(self._entry(wall, self.held))
 
     def on_read(self, record: Record | None, now: float, wall: int) -> Write | None:
         """Process the result of a read (None: there is no lock). Returns the write that joins or renews, if any."""
         self.expire(now)
         self._observe(record, now)
-        if self.term is not None and (rival := self._rival(record)):
-            self._lose(rival)
-        if not self._candidate:
+        self._stop_for_rival()
+        self.name = self.name or "member-" + hashlib.sha256(f"{self.identity} {wall}".encode()).hexdigest()[:16]
+        if not self._candidate or (record is not None and record.holder != SHARDED and not self._free(record, now)):
             return None
-        stamp = self._stamp(wall)
-        self._start_time = self._start_time or stamp
-        table = self._survivors(record, now, stamp)
-        if table is None:
+        return self.begin(now, wall) or self._claim_on(record, now, wall)
+
+    def claim(self, now: float, wall: int) -> Write | None:
+        """Return the claim that takes free buckets, removes expired entries or repairs the roster, if one is due.
+
+        If the claim meets a conflict, a renewal has to follow before the deadline. So if there is no time for two more
+        requests, the members take turns instead of competing.
+        """
+        self.expire(now)
+        if self.term is None or self.observed is None or self._gone or self._must_read:
             return None
-        table[self.identity] = ours = Member(self._start_time, stamp, self.config.stored_duration, self.held)
-        self._taking = self._takeable(table)
-        table[self.identity] = msgspec.structs.replace(ours, buckets=self.held | self._taking)
-        written = replace(_stored(table, record or Record(), stamp), transitions=self._highest_term)
-        if LEADER in self._taking:
-            written = replace(written, acquire_time=stamp, transitions=self._highest_term + 1)
-        return Write(written, None if record is None else record.version, acquires=self.term is None)
+        survivors = self._survivors(now)
+        is_due = _roster(self.observed) is None or len(survivors) < len(self.table) or self._takeable(survivors)
+        may_compete = self.term.deadline - now > 2 * self.config.attempt_timeout
+        return (
+            self._claim_on(self.observed, now, wall) if is_due and (may_compete or self._is_next(survivors)) else None
+        )
+
+    def on_write(self, write: Write, now: float) -> None:
+        """See `ElectorCore.on_write`."""
+        super().on_write(write, now)
+        # If the response to a claim is lost, our entry is unknown. A renewal might fail, and cost a further request.
+        self._must_read = write.patch is None or ROSTER in write.patch.entries
+
+    def on_conflict(self) -> None:
+        """Record that the last write was rejected, so that this member's entry is as it was before."""
+        self._must_read = False
 
     def on_write_response(self, record: Record, now: float) -> None:
         """Process the response to the last write: start or extend the term, and hold what the write claimed."""
         self.expire(now)
         self._observe(record, now)
+        self._stop_for_rival()
         stamp, (write, sent_at) = next(reversed(self._writes.items()))
         deadline = sent_at + self.config.renew_deadline
-        if not self._candidate or now >= deadline or record.table != write.record.table:
+        if not self._candidate or now >= deadline or record.table.get(self.name) != write.record.table[self.name]:
             return
         if self.term is None:
+            if not write.acquires:
+                return  # the term has ended while a renewal was under way
             self.term, self.loss = Term(record.transitions, deadline, token_of(record), record), ""
         if LEADER in self._taking or record.version.uid != self.term.token.lease_uid:
             self.term.token = token_of(record)
         self.term.deadline, self._last_confirmed = deadline, stamp
-        self.held |= self._taking
-        self.draining |= self._surplus(self.table)
+        if self.ability is not Ability.NONE:  # otherwise the next renewal gives the buckets back
+            self.held |= self._taking
+        self.draining |= self._surplus(self._survivors(now))
 
     def release(self, record: Record | None, wall: int) -> Write | None:
-        """Return the write that removes this member, and releases the lock if it is the last; None if not listed."""
-        if record is None or not self._up_to_date(table := _read(record)):
+        """Return the next write with which this member leaves; None if there is none. Call it again with the result.
+
+        The member marks its own entry, which no other member's write can prevent. The last one releases the lock.
+        """
+        table = {} if record is None else self._read(record)
+        if record is None or not self._is_up_to_date(table):
             return None
-        del table[self.identity]
-        return Write(_stored(table, record, self._stamp(wall)), record.version, acquires=False)
+        self.observed = record
+        if ROSTER in record.table and not any(each.lease_duration for name, each in table.items() if name != self.name):
+            fields = {"holder": "", "lease_duration": 1, "renew_time": self._stamp(wall)}
+            return self._write_of(Patch(SHARDED, record.table, dict.fromkeys(record.table), fields))
+        if not table[self.name].lease_duration:
+            return None
+        return self._renewal_of_entry(Member(self.identity, self._stamp(wall), 0, frozenset()))
+
+    # -- writes ------------------------------------------------------------------------------------------------------
+
+    def _entry(self, wall: int, buckets: frozenset[int]) -> Member:
+        return Member(self.identity, self._stamp(wall), self.config.stored_duration, buckets, self.ability)
+
+    def _renewal_of_entry(self, entry: Member) -> Write:
+        assert self.observed is not None
+        self._taking = frozenset()
+        tested, entries = {self.name: self.observed.table[self.name]}, {self.name: _encode(entry)}
+        return self._write_of(Patch(SHARDED, tested, entries, {"renew_time": entry.renew_time}))
+
+    def _claim_on(self, record: Record | None, now: float, wall: int) -> Write:
+        """Return the claim for `record`, which was just observed. It is missing, free, or has the holder `SHARDED`."""
+        entry = self._entry(wall, self.held)
+        table = self._survivors(now) | {self.name: entry}
+        has_lost_table = record is None or (record.holder == SHARDED and _roster(record) is None)
+        if has_lost_table or (self.term is not None and not self._is_up_to_date(self.table)):
+            table[f"unknown-{entry.renew_time}"] = self._unknown_member(self.observed)
+        self._taking = self._takeable(table)
+        stored = {} if record is None else record.table
+        removed = stored.keys() - table.keys() - {ROSTER}
+        entries: dict[str, str | None] = {
+            **dict.fromkeys(removed),
+            self.name: _encode(msgspec.structs.replace(entry, buckets=self.held | self._taking)),
+            ROSTER: _encode(_Roster(frozenset(table), f"{self.name} {entry.renew_time}")),
+        }
+        fields: dict[str, Any] = {
+            "renew_time": entry.renew_time,
+            "lease_duration": max(member.lease_duration for member in table.values()),
+            "transitions": self._highest_term,
+        }
+        if LEADER in self._taking:
+            fields |= {"acquire_time": entry.renew_time, "transitions": self._highest_term + 1}
+        patch = Patch(SHARDED, {name: stored[name] for name in entries if name in stored}, entries, fields)
+        if record is not None and record.holder == SHARDED and ROSTER in stored:
+            return self._write_of(patch, acquires=self.term is None)
+        # There is no roster to test, so replace the version that was read.
+        written = patch.apply_to(replace(record or Record(), holder=SHARDED))
+        assert written is not None
+        return Write(written, None if record is None else record.version, acquires=self.term is None)
+
+    def _write_of(self, patch: Patch, *, acquires: bool = False) -> Write:
+        assert self.observed is not None
+        expected = patch.apply_to(self.observed)
+        assert expected is not None
+        return Write(expected, self.observed.version, acquires, patch)
+
+    # -- the table ---------------------------------------------------------------------------------------------------
 
     def _observe(self, record: Record | None, now: float) -> None:
         super()._observe(record, now)
-        self.table = {} if record is None else _read(record)
-        uid = "" if record is None else record.version.uid
-        entries = [(uid, name, member) for name, member in self.table.items()]
-        self._seen_at = {entry: self._seen_at.get(entry, now) for entry in entries}
+        self.table, self._must_read = {} if record is None else self._read(record), False
+        seen = [(record.version.uid, name, record.table.get(name)) for name in self.table] if record else []
+        self._seen_at = {entry: self._seen_at.get(entry, now) for entry in seen}
 
-    def _rival(self, record: Record | None) -> str:
-        """Return why this member must stop, if the record just observed gives what it holds to another process."""
-        if record is not None and record.holder != SHARDED:
-            return f"{record.holder!r} holds the lock" if record.holder else "another process released the lock"
-        for name, member in self.table.items():
-            if name != _UNKNOWN and not self._ours(name, member) and member.buckets & self.held:
-                return f"{name!r} holds bucket {min(member.buckets & self.held)}"
-        return ""
+    def _read(self, record: Record) -> Table:
+        """Return the members of a record, including those whose entry is missing or unreadable."""
+        if record.holder != SHARDED:
+            return {}
+        roster, unknown = _roster(record), self._unknown_member(record)
+        names = (record.table.keys() | (roster.members if roster else set())) - {ROSTER}
+        return {name: _member(record.table.get(name, "")) or unknown for name in sorted(names)}
 
-    def _survivors(self, record: Record | None, now: float, stamp: int) -> Table | None:
-        """Return the entries of others that the next write must keep, or None if this process must wait."""
-        if record is not None and record.holder != SHARDED:
-            return {} if self._free(record, now) else None
-        table = {
-            name: member
-            for (_, name, member), seen_at in self._seen_at.items()
-            if not self._ours(name, member) and now - seen_at < member.lease_duration
+    def _unknown_member(self, record: Record | None) -> Member:
+        longest = 0 if record is None else record.lease_duration or 0
+        return Member("", 0, max(longest, self.config.stored_duration), _ALL)
+
+    def _survivors(self, now: float) -> Table:
+        """Return the members of the observed table that have neither left nor expired, and this member."""
+        return {
+            name: self.table[name]
+            for (_, name, _), seen_at in self._seen_at.items()
+            if name == self.name or now - seen_at < self.table[name].lease_duration
         }
-        if self.identity in table:  # another process with the same identity
-            return None
-        if not self.table or (self.term is not None and not self._up_to_date(self.table)):
-            last = 0 if self.observed is None else self.observed.lease_duration or 0
-            table[_UNKNOWN] = Member(self._start_time, stamp, max(last, self.config.stored_duration), _ALL)
-        return table
 
-    def _ours(self, name: str, member: Member) -> bool:
-        return name == self.identity and member.start_time == self._start_time
+    def _stop_for_rival(self) -> None:
+        """End the term if the record that was just observed gives what this member holds to another process."""
+        if self.term is None or self.observed is None or self._gone:
+            return
+        if (holder := self.observed.holder) != SHARDED:
+            self._lose(f"{holder!r} holds the lock" if holder else "another process released the lock")
+        for name, member in self.table.items():
+            if name != self.name and member.identity and (shared := member.buckets & self.held):
+                self._lose(f"{member.identity!r} holds bucket {min(shared)}")
 
-    def _up_to_date(self, table: Table) -> bool:
+    def _is_up_to_date(self, table: Mapping[str, Member]) -> bool:
         """Return True if the table has this member's last acknowledged write, or a later one."""
-        entry = table.get(self.identity)
-        return entry is not None and self._ours(self.identity, entry) and entry.renew_time >= self._last_confirmed
+        entry = table.get(self.name)
+        return entry is not None and entry.identity == self.identity and entry.renew_time >= self._last_confirmed
+
+    def _is_listed(self) -> bool:
+        """Return True if the observed entry of this member is up to date, so that a renewal adds no bucket to it."""
+        return self._is_up_to_date(self.table) and self.held <= self.table[self.name].buckets
+
+    # -- shares ------------------------------------------------------------------------------------------------------
+
+    def _shares(self, table: Table) -> dict[str, int]:
+        """Return how many buckets each member with the highest ability should have. They add up to `BUCKETS`."""
+        abilities = {name: member.ability for name, member in table.items()} | {self.name: self.ability}
+        highest = max(abilities.values())
+        names = sorted(name for name, ability in abilities.items() if ability == highest != Ability.NONE)
+        return {name: len(range(index, BUCKETS, len(names))) for index, name in enumerate(names)}
 
     def _missing(self, table: Table) -> int:
-        """Return how many buckets this member lacks; negative if it has too many. The shares add up to `BUCKETS`."""
-        names = sorted(table.keys() - {_UNKNOWN})
-        share = len(range(names.index(self.identity), BUCKETS, len(names)))
-        return share - len(self.held - self.draining - {LEADER})
+        """Return how many buckets this member lacks; negative if it has too many."""
+        return self._shares(table).get(self.name, 0) - len(self.held - self.draining - {LEADER})
+
+    def _is_next(self, table: Table) -> bool:
+        """Return True if this member is the first that lacks buckets, or the first of all if none lacks any."""
+        shares = self._shares(table)
+        lacking = [
+            name for name, share in shares.items() if name in table and len(table[name].buckets - {LEADER}) < share
+        ]
+        return min(lacking or shares, default=self.name) == self.name
 
     def _takeable(self, table: Table) -> frozenset[int]:
-        listed = (member.buckets for name, member in table.items() if name != self.identity)
-        free = _ALL.difference(self.held, *listed)
+        free = _ALL.difference(self.held, *(member.buckets for name, member in table.items() if name != self.name))
+        if not free or self.name not in self._shares(table):
+            return frozenset()
         return free & {LEADER} | frozenset(sorted(free - {LEADER})[: max(self._missing(table), 0)])
 
     def _surplus(self, table: Table) -> frozenset[int]:
-        if _UNKNOWN in table:  # no other member could take them
+        if not all(member.identity for member in table.values()):  # no other member could take them
             return frozenset()
         kept = sorted(self.held - self.draining - {LEADER}, reverse=True)
         return frozenset(kept[: max(-self._missing(table), 0)])
@@ -215,18 +357,21 @@ class ShardCore(ElectorCore):
         self.held = self.draining = frozenset()
 
 
-def _read(record: Record) -> Table:
-    """Return the table of a record; empty if it has none or it is unreadable."""
+@lru_cache(maxsize=2 * BUCKETS)  # each write of the lock changes only one entry
+def _member(text: str) -> Member | None:
     try:
-        return msgspec.json.decode(record.table, type=Table) if record.holder == SHARDED else {}
+        return msgspec.json.decode(text, type=Member)
     except (msgspec.DecodeError, RecursionError):
-        return {}
+        return None
 
 
-def _stored(table: Table, record: Record, stamp: int) -> Record:
-    """Return `record` with `table` in it. An empty table releases the lock."""
-    if not table:
-        return replace(record, holder="", lease_duration=1, renew_time=stamp, table="")
-    longest = max(member.lease_duration for member in table.values())
-    text = msgspec.json.encode(table, order="deterministic").decode()
-    return replace(record, holder=SHARDED, lease_duration=longest, renew_time=stamp, table=text)
+def _roster(record: Record) -> _Roster | None:
+    try:
+        roster = msgspec.json.decode(record.table.get(ROSTER, ""), type=_Roster)
+    except (msgspec.DecodeError, RecursionError):
+        return None
+    return roster if roster.members else None
+
+
+def _encode(value: msgspec.Struct) -> str:
+    return msgspec.json.encode(value, order="deterministic").decode()

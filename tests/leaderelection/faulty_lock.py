@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import TypeVar
 
-from leaderelection import LockError, MemoryLock, Record, Version
+from leaderelection import LockError, MemoryLock, Patch, Record, Version
 
 R = TypeVar("R")
 
@@ -24,7 +24,7 @@ class FaultyLock(MemoryLock):
         self._faults: dict[str, deque[tuple[BaseException, bool]]] = {}
         self.hook: Callable[[str], None] | None = None
         self.calls: deque[str] = deque(maxlen=1000)
-        """The verbs of the last 1000 calls: get, create, update."""
+        """The verbs of the last 1000 calls: get, create, update, patch."""
 
     def get(self, timeout: float) -> Record | None:
         return self._call("get", partial(super().get, timeout))
@@ -34,6 +34,9 @@ class FaultyLock(MemoryLock):
 
     def update(self, record: Record, version: Version, timeout: float) -> Record:
         return self._call("update", partial(super().update, record, version, timeout))
+
+    def patch(self, patch: Patch, timeout: float) -> Record:
+        return self._call("patch", partial(super().patch, patch, timeout))
 
     @property
     def record(self) -> Record | None:

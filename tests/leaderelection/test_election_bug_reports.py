@@ -83,7 +83,7 @@ def test_a_wall_clock_that_jumps_changes_nothing(
 ) -> None:
     """The official Python client takes a live lease when the wall clock is set forward by an hour."""
     wall = random.Random(1)
-    monkeypatch.setattr(leaderelection.elector, "_wall", lambda: wall.randrange(2 * 10**15))
+    monkeypatch.setattr(leaderelection.elector, "wall_time", lambda: wall.randrange(2 * 10**15))
     one = arena.candidate("a").start()
     assert one.started.wait(LONG)
     two = arena.candidate("b").start()

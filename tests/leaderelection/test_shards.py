@@ -11,9 +11,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from leaderelection import BUCKETS, Config, LockConflict, Record, bucket_of
+from leaderelection import BUCKETS, Ability, Config, LockConflict, Record, bucket_of
 from leaderelection.core import ElectorCore, Write
-from leaderelection.shards import LEADER, SHARDED, ShardCore
+from leaderelection.shards import LEADER, ROSTER, ShardCore
 from tests.leaderelection.faulty_lock import FaultyLock
 
 TICK = 0.25  # seconds that each half of a request takes
@@ -57,28 +57,40 @@ class Process:
                 try:
                     yield from self.attempt()
                 except LockConflict:
+                    if isinstance(core, ShardCore):
+                        core.on_conflict()
                     continue
             yield from [None] * self.world.random.randint(1, 4)
         core.resign()
-        if self.world.time >= self.cut_until:
-            write = core.release(self.world.lock.record, self.wall())
-            yield
-            if write is not None:
-                self.world.deliver(write)
+        record = self.world.lock.record
+        with suppress(LockConflict):
+            while self.world.time >= self.cut_until and (write := core.release(record, self.wall())):
+                yield
+                record = self.world.apply(write)
 
     def attempt(self) -> Iterator[None]:
         core = self.core
-        core.begin(self.now(), self.wall())
-        if self.world.time < self.cut_until:
-            raise TimeoutError
-        record = self.world.lock.record
-        if self.world.random.random() < 0.3:
-            yield
-        write = core.on_read(record, self.now(), self.wall())
+        write = core.begin(self.now(), self.wall())
+        try:
+            if write is not None:
+                yield from self.send(write)
+        except LockConflict:
+            write = None
         if write is None:
-            return
+            if self.world.time < self.cut_until:
+                raise TimeoutError
+            record = self.world.lock.record
+            if self.world.random.random() < 0.3:
+                yield
+            if write := core.on_read(record, self.now(), self.wall()):
+                yield from self.send(write)
+        if isinstance(core, ShardCore) and (claim := core.claim(self.now(), self.wall())):
+            yield from self.send(claim)
+
+    def send(self, write: Write) -> Iterator[None]:
+        core = self.core
         core.on_write(write, self.now())
-        if self.world.random.random() < 0.1:
+        if self.world.random.random() < 0.3:
             yield
         if self.world.time < self.cut_until:
             self.world.delayed.append(write)
@@ -108,6 +120,8 @@ class World:
         return self.processes[-1]
 
     def apply(self, write: Write) -> Record:
+        if write.patch is not None:
+            return self.lock.patch(write.patch, 1)
         if write.replaces is None:
             return self.lock.create(write.record, 1)
         return self.lock.update(write.record, write.replaces, 1)
@@ -160,8 +174,14 @@ class World:
                 self.deliver(self.delayed.pop(0))
             case "delete":
                 self.lock.delete()
-            case "garble" if self.lock.record is not None:
-                self.lock.write(replace(self.lock.record, table="{"))
+            case "garble an entry" | "remove an entry" if (record := self.lock.record) and record.table:
+                name = self.random.choice(sorted(record.table))
+                others = {each: text for each, text in record.table.items() if each != name}
+                self.lock.write(replace(record, table=others | ({name: "{"} if "garble" in fault else {})))
+            case "remove the table" if self.lock.record is not None:
+                self.lock.write(replace(self.lock.record, table={}))
+            case "change ability" if isinstance(process.core, ShardCore):
+                process.core.ability = self.random.choice([*Ability])
             case "back up":
                 self.backup = self.lock.record
             case "restore" if self.backup is not None:
@@ -178,7 +198,8 @@ def started(replicas: int, seed: int = 0) -> World:
 
 
 FAULTS = ["pause", "partition", "slow drain", "stop", "start", "start plain", "start twin", "rolling update"]
-FAULTS += ["late write", "delete", "garble", "back up", "restore"]
+FAULTS += ["late write", "delete", "back up", "restore", "change ability"]
+FAULTS += ["garble an entry", "remove an entry", "remove the table"]
 
 
 @pytest.mark.slow
@@ -232,25 +253,22 @@ def test_the_leader_stays_when_others_come_and_go() -> None:
         other.stopping = True
 
 
-GARBLED = [
-    "",
-    "{",
-    "{}",
-    "[]",
-    '{"a": {}}',
-    '{"a": {"startTime": 1, "renewTime": 1, "leaseDuration": 1, "buckets": [999]}}',
-]
+GARBLED = ["", "{", "[]", "{}", '{"identity": "a", "renewTime": 1, "leaseDuration": 1, "buckets": [999]}']
 
 
-@pytest.mark.parametrize("table", [None, *GARBLED])
-def test_members_keep_their_buckets_and_no_other_is_free_after_the_table_is_lost(table: str | None) -> None:
+@pytest.mark.parametrize("text", [None, *GARBLED])
+@pytest.mark.parametrize("part", ["the lock", "the table", "the silent member", "the silent member and the roster"])
+def test_members_keep_their_buckets_and_no_other_is_free_after_damage(part: str, text: str | None) -> None:
     world = started(3)
-    before = world.shares()
-    world.processes[2].stopping, world.processes[2].paused_until = True, float("inf")
-    if table is None:
+    before, silent, record = world.shares(), world.processes[2], world.lock.record
+    assert record is not None
+    assert isinstance(silent.core, ShardCore)
+    silent.stopping, silent.paused_until = True, float("inf")
+    damaged = record.table if part == "the table" else [silent.core.name, *[ROSTER] * ("roster" in part)]
+    table = {name: text if name in damaged else stored for name, stored in record.table.items()}
+    world.lock.write(replace(record, table={name: each for name, each in table.items() if each is not None}))
+    if part == "the lock":
         world.lock.delete()
-    else:
-        world.lock.write(Record(SHARDED, 8, table=table))
     world.start()
     world.run(7)
     assert world.shares() == [*before[:2], frozenset(), frozenset()]
@@ -273,7 +291,8 @@ def test_a_member_stops_if_the_table_gives_its_bucket_to_another() -> None:
     world = started(1)
     record, member = world.lock.record, world.processes[0]
     assert record is not None
-    edited = replace(record, table=record.table.replace(member.core.identity, "other"))
+    entry = next(text for name, text in record.table.items() if name != ROSTER)
+    edited = replace(record, table={**record.table, "member-2": entry.replace(member.core.identity, "other")})
     assert member.core.on_read(edited, member.now(), member.wall()) is None
     assert member.core.loss == "'other' holds bucket 0"
 
@@ -300,5 +319,62 @@ def test_the_deadline_counts_from_when_the_write_was_sent() -> None:
     assert (core.leads(6.9), core.leads(7)) == (True, False)
 
 
+@pytest.mark.parametrize(
+    ("abilities", "shares"),
+    [
+        ((Ability.FULL, Ability.PARTIAL, Ability.NONE), [128, 0, 0]),
+        ((Ability.PARTIAL, Ability.PARTIAL, Ability.NONE), [64, 64, 0]),
+        ((Ability.NONE, Ability.NONE, Ability.NONE), [0, 0, 0]),
+    ],
+)
+def test_the_members_with_the_highest_ability_share_the_buckets(
+    abilities: tuple[Ability, ...], shares: list[int]
+) -> None:
+    world = World()
+    for ability in abilities:
+        core = world.start().core
+        assert isinstance(core, ShardCore)
+        core.ability = ability
+    world.run(8)
+    assert [len(share - {LEADER}) for share in world.shares()] == shares
+    assert sum(LEADER in share for share in world.shares()) == any(shares)
+
+
+def test_a_renewal_does_not_conflict_with_the_writes_of_other_members() -> None:
+    world = started(3)
+    member = world.processes[0]
+    member.paused_until = float("inf")
+    member.core.on_read(world.lock.record, member.now(), member.wall())
+    renewal = member.core.begin(member.now(), member.wall())
+    assert renewal is not None
+    world.processes[1].stopping = True
+    world.start()
+    world.run(3)
+    world.apply(renewal)
+    with pytest.raises(LockConflict):  # a copy that arrives late must not undo a newer write
+        world.apply(renewal)
+
+
+def test_an_expired_member_is_not_removed_if_its_renewal_arrives_first() -> None:
+    world = started(1)
+    member, newcomer, seen = world.processes[0], ShardCore("new", SHORT), world.lock.record
+    member.core.on_read(seen, member.now(), member.wall())
+    renewal = member.core.begin(member.now(), member.wall())
+    newcomer.campaign()
+    newcomer.on_read(seen, 0, 1)
+    removal = newcomer.on_read(seen, SHORT.lease_duration, 2)
+    assert renewal is not None
+    assert removal is not None
+    assert len(removal.record.table) == len([ROSTER, newcomer.name])
+    world.apply(renewal)
+    with pytest.raises(LockConflict):
+        world.apply(removal)
+
+
 def test_the_bucket_of_a_key_never_changes() -> None:
-    assert bucket_of("123456789") == 0xCBF43926 % BUCKETS  # the check value of CRC-32
+    assert bucket_of("abc") == 0xBA % BUCKETS  # the example of FIPS 180-2 for SHA-256 begins with ba7816bf
+
+
+@pytest.mark.parametrize("family", ["default/web", "shop/web", "default/site", "default/worker"])
+def test_numbered_names_are_spread_over_the_buckets(family: str) -> None:
+    assert 3 <= sum(bucket_of(f"{family}-{number}") < BUCKETS // 2 for number in range(20)) <= 17

@@ -161,7 +161,7 @@ class Manager(Declarations):
         self.runtime = self._lifecycle.runtime  # for the webhook server and the test tools
         if leader_election is not None:
             lease = as_key(leader_election.lock)
-            self._permits.append(lambda resources: election_permits(lease))
+            self._permits.append(lambda resources: election_permits(lease, sharded=leader_election.sharded))
         self._metrics = ControllerMetrics(self.registry)
         self._queue_metrics = PrometheusQueueMetrics(registry=self.registry, labels=("name", "controller"))
 

@@ -62,10 +62,12 @@ def declared_permit(
     return role_permit(target, namespace)
 
 
-def election_permits(lease: ObjectKey) -> Iterator[Permit]:
+def election_permits(lease: ObjectKey, *, sharded: bool) -> Iterator[Permit]:
     """Yield what leader election needs."""
     yield Permit(_LEASE, ["create"], lease.namespace)  # RBAC cannot limit it to a name, which is only in the body
-    yield Permit(_LEASE, ["get", "watch", "update"], lease.namespace, names=[lease.name])
+    yield Permit(
+        _LEASE, ["get", "watch", "update", *(["patch"] if sharded else [])], lease.namespace, names=[lease.name]
+    )
     yield Permit(_EVENT, _RECORD, lease.namespace)
 
 
