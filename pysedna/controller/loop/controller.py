@@ -276,12 +276,18 @@ class Controller:
 
     def _queue_buckets(self, buckets: set[int], stop: threading.Event) -> None:
         """Replay the initial events of all watches, so that predicates and mappings select keys as at a start."""
+
+        def is_gained(key: ObjectKey) -> bool:
+            return bucket_of(str(key)) in buckets
+
+        backlog = Backlog(self.queue)
         for watch, informer in self.sources:
             if informer.has_synced():  # otherwise its initial events are still to come
-                handler = self._handler(replace(watch, observers=[]), lambda key: bucket_of(str(key)) in buckets)
+                handler = self._handler(replace(watch, observers=[]), is_gained, backlog)
                 registration = informer.add_event_handler(on_event=handler)
                 poll_until(registration.has_synced, stop)
                 registration.remove()
+        backlog.release()
 
     def _requeue_all(self) -> None:
         """Queue all keys after events were lost. Nothing tells which keys they would have been mapped to."""

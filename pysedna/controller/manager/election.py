@@ -139,11 +139,6 @@ class Campaign:
             self._record(self.leadership, "Normal", "became leader")
             self._leaders.start()
 
-    def drained(self, buckets: set[int]) -> None:
-        """See `ShardElector.drained`."""
-        if isinstance(self.elector, leaderelection.ShardElector):
-            self.elector.drained(buckets)
-
     def close(self) -> None:
         """Stop competing for the lease when the manager begins to stop. A lease that is held is kept until `cancel`."""
         with self._lock:

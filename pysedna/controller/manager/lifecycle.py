@@ -19,7 +19,7 @@ from informers import Client, SharedInformer, SharedInformerFactory
 from informers.cache import by_reason
 from informers.metrics import PrometheusEventMetrics
 from informers.record import EventBroadcaster
-from leaderelection import Assignment
+from leaderelection import Assignment, ShardElector
 from leaderelection.metrics import PrometheusElectorMetrics
 from pysedna.controller.errors import (
     Cancelled,
@@ -120,15 +120,22 @@ class Lifecycle:
             self.leaders,
             members=self._members,
             on_assigned=assignments.put,
-            on_elected=self._catch_up,
+            on_elected=(lambda: None) if election.sharded else self._catch_up,
             on_failure=self._inbox.put,
             recorder=self.events.recorder(self._name),
             metrics=PrometheusElectorMetrics(registry=registry),
         )
         self.checks["healthz"]["leader-election"] = self.campaign.elector.check
-        if election.sharded:
+        if isinstance(self.campaign.elector, ShardElector):
             self._sharding = Sharding(
-                assignments, self.campaign, self._controllers, catch_up=self._catch_up, registry=registry
+                assignments,
+                self.campaign.elector,
+                self._controllers,
+                has_healthy_caches=self._has_healthy_caches,
+                confirm_caches=self._confirm_caches,
+                take_lead=self.campaign.take_lead,
+                registry=registry,
+                clock=clock,
             )
             self._members.add(self._sharding)
 
@@ -210,12 +217,22 @@ class Lifecycle:
         if self.campaign is None:
             self.leaders.start()
         else:
+            if self._sharding is not None:
+                self._sharding.offer()
             self.campaign.start()  # starts the leaders when it has won
         self._wait_for_caches(stop)
 
     def _catch_up(self) -> None:
         self._client.drop_idle_connections()  # if the watches have gone silent, these probably have too
         self._informers.catch_up()
+        self._start_monitor()
+
+    def _confirm_caches(self) -> None:
+        self._client.drop_idle_connections()
+        if not self._informers.confirm():
+            self._start_monitor()
+
+    def _start_monitor(self) -> None:
         if self._monitor is not None:
             with suppress(ManagerStopped):
                 self.controller_group().add(self._monitor)
@@ -255,6 +272,13 @@ class Lifecycle:
         absent = [informer.name for informer in informers if informer not in required]
         return f"optional and not served: {', '.join(absent)}" if absent else None
 
+    def _has_healthy_caches(self) -> bool:
+        try:
+            self._check_caches()
+        except ControllerError:
+            return False
+        return True
+
     def _pause(self, stop: threading.Event | None, seconds: float) -> None:
         """Wait for `seconds`. Raises _Stop if the manager was asked to stop, or the error that ends it."""
         try:
@@ -275,6 +299,8 @@ class Lifecycle:
         deadline = Deadline(None if seconds < 0 else seconds)
         if self.campaign is not None:
             self.campaign.close()
+        if self._sharding is not None:
+            self._sharding.leave()
         stuck: list[str] = []
         for group in (self.others, self._members, self.leaders):
             group.request_stop()

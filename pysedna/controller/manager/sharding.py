@@ -1,8 +1,11 @@
 """`Sharding`: makes the controllers of one replica follow the buckets that its `ShardElector` assigns to it.
 
-Gaining a bucket is like an election for its keys: the caches catch up, and the keys are queued as at a start. To give
-one up, the replica starts no more reconciles in it, waits for those that run, stops its tasks and forgets its objects.
-Only then may another replica take it. All buckets share one deadline, which is checked before each request.
+Gaining a bucket is like an election for its keys. The replica confirms that its caches are current, and then queues the
+keys as at a start. Meanwhile it goes on with its other keys. To give up a bucket, the replica starts no more reconciles
+in it, waits for those that run, stops its tasks and forgets its objects. Only then may another replica take it. All
+buckets share one deadline, which is checked before each request.
+
+The replica also tells the others how much it can do, so that it has no share while it is starting, broken or stopping.
 """
 
 from __future__ import annotations
@@ -11,14 +14,17 @@ import logging
 import threading
 import time
 from collections.abc import Callable, Iterable
+from concurrent.futures import Future
 from contextlib import suppress
 from queue import Empty, SimpleQueue
 
 from informers import ObjectKey
-from leaderelection import Assignment, bucket_of
+from leaderelection import Ability, Assignment, ShardElector, bucket_of
+from leaderelection.shards import LEADER
+from pysedna.controller.errors import ControllerError
 from pysedna.controller.loop.controller import Controller
 from pysedna.controller.loop.metrics import CollectorRegistry, register_buckets
-from pysedna.controller.manager.election import Campaign
+from workqueue import Clock
 
 _log = logging.getLogger(__name__)
 _POLL = 0.1
@@ -28,9 +34,12 @@ _WARNING_SECONDS = 30.0
 class Sharding:
     """A runnable of every replica.
 
-    :param assignments: filled by the elector of `campaign`
+    :param assignments: filled by `elector`
     :param controllers: returns the controllers of the manager
-    :param catch_up: holds back all reconciles until the caches are as new as the server is now; does not block
+    :param has_healthy_caches: whether all caches that are not optional have synced, and none has an error
+    :param confirm_caches: blocks until the caches are as new as the server is now, or hold back their readers
+    :param take_lead: starts the runnables of the leader, unless that has been done
+    :param clock: measures how long controllers have been unable to work
     """
 
     name = "sharding"
@@ -38,51 +47,137 @@ class Sharding:
     def __init__(
         self,
         assignments: SimpleQueue[Assignment],
-        campaign: Campaign,
+        elector: ShardElector,
         controllers: Callable[[], Iterable[Controller]],
         *,
-        catch_up: Callable[[], None],
+        has_healthy_caches: Callable[[], bool],
+        confirm_caches: Callable[[], None],
+        take_lead: Callable[[], None],
         registry: CollectorRegistry,
+        clock: Clock,
     ) -> None:
-        self._assignments, self._campaign = assignments, campaign
-        self._controllers, self._catch_up = controllers, catch_up
+        self._assignments, self._elector, self._controllers = assignments, elector, controllers
+        self._confirm_caches, self._take_lead, self._clock = confirm_caches, take_lead, clock
+        self._has_healthy_caches = has_healthy_caches
+        # A bucket passes through these sets in this order. They may also contain `LEADER`.
+        self._gained: set[int] = set()
+        self._confirming: set[int] = set()
         self._buckets = frozenset[int]()
         self._draining: set[int] = set()
-        self._next_warning = 0.0
+        self._confirmation: Future[None] | None = None
+        self._has_gained_lead = False
+        self._next_warning = self._last_best = 0.0
+        self._lock = threading.Lock()  # guards the three attributes below
+        self._ability, self._last_able, self._is_leaving = Ability.NONE, 0.0, False
         register_buckets(registry, lambda: len(self._buckets))
 
     def has(self, key: ObjectKey) -> bool:
         """Whether a reconcile of `key` may start on this replica. Thread-safe."""
         return bucket_of(str(key)) in self._buckets
 
+    def offer(self) -> None:
+        """Tell the elector how much this replica can do. Thread-safe.
+
+        A cache often fails for a moment, and moving all buckets would cost more than waiting. So a lower ability
+        counts only after one lease duration.
+        """
+        if self._has_healthy_caches():
+            ability = Ability.FULL
+        else:
+            ability = Ability.PARTIAL if any(controller.is_ready() for controller in self._sharded()) else Ability.NONE
+        with self._lock:
+            now = self._clock.now()
+            if ability >= self._ability or now - self._last_able >= self._elector.config.lease_duration:
+                self._ability, self._last_able = ability, now
+            self._elector.offer(Ability.NONE if self._is_leaving else self._ability)
+
+    def leave(self) -> None:
+        """Take no more buckets, and give up each one as soon as its work has ended. Thread-safe."""
+        with self._lock:
+            self._is_leaving = True
+            self._elector.offer(Ability.NONE)
+
     def run(self, stop: threading.Event) -> None:
-        """See `Runnable.run`."""
-        while not stop.is_set():
+        """See `Runnable.run`. After `stop`, it goes on handing over buckets until no work is left."""
+        while True:
             with suppress(Empty):
                 self._follow(self._assignments.get(timeout=_POLL))
+            if stop.is_set():
+                self.leave()
+                self._buckets, self._draining = frozenset(), set(self._elector.buckets)
+                if not self._drain():
+                    return
+                continue
+            self.offer()
+            self._check_lead()
+            self._activate()
             if self._draining:
                 self._drain()
 
     def _follow(self, assignment: Assignment) -> None:
-        if assignment.leads:
-            self._campaign.take_lead()
-        if assignment.gained:
-            self._catch_up()
-        self._buckets = (self._buckets | assignment.gained) - assignment.drain
+        if assignment.leads and not self._has_gained_lead:
+            self._has_gained_lead = True
+            self._gained.add(LEADER)
+        self._gained = (self._gained | assignment.gained) - assignment.drain
+        self._confirming -= assignment.drain
+        self._buckets -= assignment.drain
         self._draining |= assignment.drain
         self._next_warning = time.monotonic() + _WARNING_SECONDS
-        for controller in self._sharded():
-            controller.take_over(assignment.gained)
 
-    def _drain(self) -> None:
+    def _check_lead(self) -> None:
+        """Raise if this replica leads although another one has been able to do more for a whole lease duration.
+
+        The runnables of a leader cannot be started a second time, so the process has to end, as in leader election.
+        """
+        now = self._clock.now()
+        if not self._has_gained_lead or self._is_leaving or self._ability >= self._elector.highest_ability:
+            self._last_best = now
+        elif now - self._last_best >= self._elector.config.lease_duration:
+            raise ControllerError(
+                "giving up the lead to a replica that can do more; /readyz has said which caches fail"
+            )
+
+    def _activate(self) -> None:
+        """Start work on gained buckets, once the caches show all that their previous replica has written."""
+        if self._confirmation is not None and self._confirmation.done():
+            self._confirmation.result()
+            confirmed, self._confirming, self._confirmation = frozenset(self._confirming), set(), None
+            self._buckets |= confirmed - {LEADER}
+            for controller in self._sharded():
+                controller.take_over(confirmed - {LEADER})
+            if LEADER in confirmed:
+                self._take_lead()
+        if self._confirmation is None and self._gained:
+            self._confirming, self._gained = self._gained, set()
+            self._confirmation = _on_new_thread(self._confirm_caches)
+
+    def _drain(self) -> bool:
+        """Confirm the buckets whose work has ended. Return whether any work on a key that we give up still runs."""
         busy = {str(key) for controller in self._sharded() for key in controller.hand_over()}
         drained = self._draining - {bucket_of(key) for key in busy}
         self._draining -= drained
-        self._campaign.drained(drained)
-        if busy and time.monotonic() >= self._next_warning:
+        self._elector.drained(drained)
+        if busy and self._draining and time.monotonic() >= self._next_warning:
             self._next_warning = time.monotonic() + _WARNING_SECONDS
             message = "cannot hand over %d buckets while a reconcile or task still runs for %s"
             _log.warning(message, len(self._draining), ", ".join(sorted(busy)))
+        return bool(busy)
 
     def _sharded(self) -> list[Controller]:
         return [controller for controller in self._controllers() if controller.needs_leadership]
+
+
+def _on_new_thread(function: Callable[[], None]) -> Future[None]:
+    """Call `function` on a daemon thread, so that a request that hangs cannot keep the process from ending."""
+    future: Future[None] = Future()
+
+    def call() -> None:
+        try:
+            function()
+        except BaseException as error:  # noqa: BLE001 - raised again by `Future.result`
+            future.set_exception(error)
+        else:
+            future.set_result(None)
+
+    threading.Thread(target=call, name="sharding-confirmation", daemon=True).start()
+    return future

@@ -9,16 +9,17 @@ from types import SimpleNamespace
 
 import pytest
 
-from informers import ObjectKey
+from informers import ForbiddenError, ObjectKey
 from leaderelection import Config, NotLeading, bucket_of
-from pysedna.controller import LeaderElection, LeadershipLost, Manager, Watch
+from pysedna.controller import CacheOptions, LeaderElection, LeadershipLost, Manager, Watch
 from pysedna.testing import FakeClient
 from tests.support.silence import Network
 from tests.support.waiting import TIMEOUT, eventually
+from workqueue.testing import FakeClock
 
 CONFIG_MAP, SECRET, LEASE = ("v1", "ConfigMap"), ("v1", "Secret"), ("coordination.k8s.io/v1", "Lease")
 CONFIG = Config(3600, 3000, 0.05)  # no lease expires, so whatever moves was handed over
-KEYS = [ObjectKey("default", f"map-{number}") for number in range(12)]
+KEYS = [ObjectKey("default", f"item-{number}") for number in range(12)]  # the two highest buckets have one key each
 MOVING = max(KEYS, key=lambda key: bucket_of(str(key)))  # a replica gives up its highest buckets first
 
 
@@ -31,9 +32,9 @@ def client():
     return client
 
 
-def replica(client, identity, reconcile=lambda key, context: None, *, sharded=True, **options):
+def replica(client, identity, reconcile=lambda key, context: None, *, sharded=True, clock=None, **options):
     election = LeaderElection("default/lock", CONFIG, identity, sharded=sharded)
-    manager = Manager(client, name="maps", leader_election=election, http=None)
+    manager = Manager(client, name="maps", leader_election=election, http=None, clock=clock)
     manager.controller("maps", CONFIG_MAP, reconcile, **options)
     return manager
 
@@ -231,3 +232,126 @@ def test_the_switch_waits_for_the_replicas_of_the_other_mode(run, client, sharde
     assert not new
     running.stop()
     eventually(lambda: len(new) == len(KEYS))
+
+
+MISSING = ("missing.example.com/v1", "Route")
+
+
+def test_a_replica_that_cannot_do_all_its_work_has_a_share_only_while_no_other_can(run, client):
+    broken, healthy = replica(client, "new"), replica(client, "old")
+    broken.controller("routes", MISSING, lambda key, context: None)
+    run(broken)
+    eventually(lambda: buckets(broken) == [128])
+    running = run(healthy)
+    eventually(lambda: buckets(broken, healthy) == [0, 128])
+    running.stop()
+    eventually(lambda: buckets(broken) == [128])
+
+
+def test_a_stopping_replica_keeps_only_the_bucket_whose_reconcile_still_runs(run, client):
+    started, finish, stop = threading.Event(), threading.Event(), threading.Event()
+
+    def slow(key, context):
+        if key == MOVING:
+            started.set()
+            finish.wait(TIMEOUT)
+
+    other = replica(client, "b")
+    thread = threading.Thread(target=replica(client, "a", slow).run, args=(stop,))
+    thread.start()
+    try:
+        assert started.wait(TIMEOUT)
+        run(other)
+        eventually(lambda: buckets(other) == [63])
+        stop.set()
+        eventually(lambda: buckets(other) == [127])
+    finally:
+        stop.set()
+        finish.set()
+        thread.join()
+    eventually(lambda: buckets(other) == [128])
+
+
+def test_gaining_buckets_does_not_delay_the_keys_that_a_replica_has(run, client):
+    def hold_lists(request):
+        if request.verb == "list" and request.info.kind == "ConfigMap":
+            is_listing.set()
+            may_list.wait(TIMEOUT)
+
+    seen, network, is_listing, may_list = set(), Network(client), threading.Event(), threading.Event()
+    leader = run(second := replica(client, "b"))
+    eventually(lambda: buckets(second) == [128])
+    run(first := replica(network.client, "a", lambda key, context: seen.add(key)))
+    eventually(lambda: buckets(first, second) == [64, 64] and MOVING in seen)
+    network.before_call = hold_lists
+    try:
+        leader.stop()
+        assert is_listing.wait(TIMEOUT)
+        seen.clear()
+        client.resource(CONFIG_MAP).patch(MOVING, {"data": {"edited": "true"}})
+        eventually(lambda: MOVING in seen)
+        assert buckets(first) == [64]
+    finally:
+        may_list.set()
+    eventually(lambda: seen == {MOVING, *(key for key in KEYS if bucket_of(str(key)) < 64)})
+
+
+def test_a_replica_that_is_forbidden_in_one_namespace_has_no_share(run, client):
+    def forbid(request):
+        if request.namespace == "kube-public":
+            raise ForbiddenError("no role here")
+
+    network, cache = Network(client), CacheOptions(namespaces=["default", "kube-public"])
+    network.before_call = forbid
+    run(broken := replica(network.client, "new", cache=cache))
+    eventually(lambda: buckets(broken) == [128])
+    run(healthy := replica(client, "old", cache=cache))
+    eventually(lambda: buckets(broken, healthy) == [0, 128])
+
+
+def test_a_leader_whose_caches_keep_failing_gives_up_its_buckets_and_then_ends(run, client):
+    def forbid(request):
+        if request.info.kind == "ConfigMap":
+            raise ForbiddenError("the role was revoked")
+
+    network, clock = Network(client), FakeClock()
+    running = run(broken := replica(network.client, "a", clock=clock))
+    eventually(broken.is_leader)
+    run(healthy := replica(client, "b"))
+    eventually(lambda: buckets(broken, healthy) == [64, 64])
+    network.before_call = forbid
+    broken.informers.catch_up()
+    eventually(lambda: clock.advance(CONFIG.lease_duration) or healthy.is_leader())
+    assert "giving up" in str(running.wait())
+    eventually(lambda: buckets(healthy) == [128])
+
+
+def test_an_optional_kind_that_is_not_served_costs_neither_the_lead_nor_a_new_list(run, client):
+    first, second = replica(client, "a"), replica(client, "b")
+    for manager in (first, second):
+        manager.controller("routes", MISSING, lambda key, context: None, cache=CacheOptions(optional=True))
+    running = run(first)
+    eventually(first.is_leader)
+    run(second)
+    eventually(lambda: buckets(first, second) == [64, 64])
+    assert second.informers.confirm()
+    running.stop()
+    eventually(second.is_leader)
+
+
+def test_a_leader_whose_runnable_is_slow_to_stop_keeps_no_bucket_meanwhile(run, client):
+    started, finish, stop = threading.Event(), threading.Event(), threading.Event()
+    leader, other = replica(client, "a"), replica(client, "b")
+    leader.add(SimpleNamespace(run=lambda stop: started.set() or finish.wait(TIMEOUT)))
+    (thread := threading.Thread(target=leader.run, args=(stop,))).start()
+    try:
+        assert started.wait(TIMEOUT)
+        run(other)
+        eventually(lambda: buckets(other) == [64])
+        stop.set()
+        eventually(lambda: buckets(other) == [128])
+        assert not other.is_leader()
+    finally:
+        stop.set()
+        finish.set()
+        thread.join()
