@@ -6,7 +6,7 @@ import json
 import random
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from functools import partial
+from functools import cached_property, partial
 from typing import Any
 
 import leaderelection
@@ -161,11 +161,14 @@ class Sharded(Deployment):
 
     size = 3
     disturbance_rate = 0.1
-    # All replicas write the Lease. With shorter durations, they keep losing it on a busy machine.
-    _CONFIG = leaderelection.Config(lease_duration=15, renew_deadline=12, retry_period=2)
+
+    @cached_property
+    def _config(self) -> leaderelection.Config:
+        lease_duration = self._dice.randint(4, 8)
+        return leaderelection.Config(lease_duration, renew_deadline=0.75 * lease_duration, retry_period=0.5)
 
     def manager_options(self) -> dict[str, Any]:
-        return {"leader_election": LeaderElection(f"{self.world.near}/leader", self._CONFIG, sharded=True)}
+        return {"leader_election": LeaderElection(f"{self.world.near}/leader", self._config, sharded=True)}
 
     def disturb(self) -> None:
         action = self._dice.choice(("stop", "kill", "freeze", "scale"))
@@ -190,7 +193,7 @@ class Sharded(Deployment):
         replica.proxy.wait_while_frozen()
 
     def _freeze(self, replica: Replica) -> None:
-        replica.freeze(self._dice.uniform(0.1, 1.5) * self._CONFIG.lease_duration)
+        replica.freeze(self._dice.uniform(0.1, 1.5) * self._config.lease_duration)
 
 
 DEPLOYMENTS = {"single": Deployment, "elected": Elected, "sharded": Sharded}
