@@ -33,18 +33,29 @@ class Pool:
         after_fork(self, Pool.reset)
 
     def send(
-        self, exchange: Exchange, method: str, target: str, headers: Collection[tuple[str, str]], body: bytes | None
+        self,
+        exchange: Exchange,
+        method: str,
+        target: str,
+        headers: Collection[tuple[str, str]],
+        body: bytes | None,
+        *,
+        is_stream: bool = False,
     ) -> Response:
         """Send a request for a path with its query, and wait for the headers of the response.
 
         The caller has to release or close the response. Nothing is retried, and no redirect is followed.
+
+        :param is_stream: the response lasts long, so that its connection is lost to other requests
         """
         given = dict(headers)
         defaults = [header for header in self._headers.items() if header[0] not in given]
         request = encode_request(method, self._prefix + target, [*defaults, *headers], body)
         exchange.remaining()
         idle = self._idle_for_urgent if is_urgent() else self._idle
-        connection = idle.take() or self._dialer.connect(exchange)
+        # A new connection costs two more round trips. A watch of a Lease can afford them, but the next renewal cannot.
+        connection = None if is_stream and is_urgent() else idle.take()
+        connection = connection or self._dialer.connect(exchange)
         try:
             exchange.attach(connection.socket)
             exchange.connected = True
@@ -56,6 +67,11 @@ class Pool:
             exchange.detach()
             connection.close()
             raise
+
+    def drop_idle(self) -> None:
+        """Like `reset`, but keep the connections of urgent requests, which never stay idle for long."""
+        old, self._idle = self._idle, _IdleConnections()
+        old.close()
 
     def reset(self) -> None:
         """Use new connections from now on. A connection that is in use is closed when its request ends."""

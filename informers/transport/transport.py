@@ -198,8 +198,8 @@ class Transport:
         return translate(raised, exchange, self.server, call.verb, call.resource, call.key, is_write=call.is_write)
 
     def drop_idle_connections(self) -> None:
-        """Use new connections for the next requests."""
-        self._credentials.endpoint.pool.reset()
+        """Use new connections for the next requests, except for urgent ones."""
+        self._credentials.endpoint.pool.drop_idle()
 
     def close(self) -> None:
         """Abort all requests in flight, which then raise ClientClosed, and close the connections. Idempotent."""
@@ -296,7 +296,8 @@ class Transport:
         error: Exception | None = None
         kept = False
         try:
-            response = endpoint.pool.send(exchange, call.method, target, self._headers_for(endpoint, call), call.body)
+            headers = self._headers_for(endpoint, call)
+            response = endpoint.pool.send(exchange, call.method, target, headers, call.body, is_stream=stream)
             exchange.answered = True
             self._report_warnings(endpoint, call, response.warnings)
             if stream and response.status == (101 if call.upgrade else 200):

@@ -85,3 +85,21 @@ def test_an_urgent_request_does_not_wait_while_another_runs_the_hook_of_the_offi
             client.raw("GET", "/urgent")
         finish.set()
     assert [asked.headers["authorization"] for asked in server.asked] == [*["Bearer official"] * 2, "Bearer new"]
+
+
+def test_neither_a_watch_nor_dropping_idle_connections_takes_the_connection_of_urgent_requests(serve, connect):
+    def handler(connection, request):
+        if "watch" in request.path:
+            connection.start_chunks()
+            connection.wait_for_end()
+        else:
+            used.add(connection)
+            connection.answer({})
+
+    used, client = set(), connect(serve(handler))
+    with urgent():
+        client.raw("GET", "/x")
+        with client.resource("v1", "Pod").watch():
+            client.drop_idle_connections()
+            client.raw("GET", "/x")
+    assert len(used) == 1
