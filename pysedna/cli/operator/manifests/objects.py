@@ -223,7 +223,7 @@ def _container(instance: Instance, declared: Declarations, options: Options) -> 
         "startupProbe": _probe("/healthz") | {"periodSeconds": 2, "failureThreshold": 150},
         "livenessProbe": _probe("/healthz"),
         "readinessProbe": _probe(ready),
-        "resources": {"requests": {"cpu": "500m", "memory": "128Mi"}, "limits": {"memory": "512Mi"}},
+        "resources": {"requests": {"cpu": "200m", "memory": "128Mi"}, "limits": {"memory": "512Mi"}},
         "securityContext": {
             "allowPrivilegeEscalation": False,
             "readOnlyRootFilesystem": True,
