@@ -18,7 +18,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from datetime import UTC
 from email.utils import parsedate_to_datetime
-from functools import partial
+from functools import lru_cache, partial
 from typing import Any
 from urllib.parse import urlencode
 
@@ -288,7 +288,7 @@ class Transport:
         cancellation = self._cancellation()
         if cancellation is not None:
             cancellation.add(exchange)
-        target = call.path + (f"?{urlencode(call.query, doseq=True)}" if call.query else "")
+        target = call.path + (f"?{_encode_query(call)}" if call.query else "")
         if span := start_request_span(call.method, endpoint.server, call.path, attempt):
             call = replace(call, headers={**span.headers, **(call.headers or {})})
         started = time.monotonic()
@@ -388,6 +388,16 @@ class Transport:
             self._on_request(trace)
         except Exception:  # noqa: BLE001 - an error in the hook must not affect the request
             _log.exception("on_request raised an exception for %s %s", call.method, call.path)
+
+
+def _encode_query(call: Call) -> str:
+    """Return the query of a call. Writes repeat the same few queries, so those are cached."""
+    query = call.query or {}
+    is_repeated = call.verb in ("apply", "create", "patch", "update")
+    return _encode_cached(tuple(query.items())) if is_repeated else urlencode(query, doseq=True)
+
+
+_encode_cached = lru_cache(maxsize=64)(urlencode)
 
 
 def _left(deadline: float | None) -> float | None:

@@ -136,7 +136,7 @@ def relation(child: Object, owner: Owner) -> Relation:
         return Relation.FOREIGN
     marked_by = {child.labels.get(CONTROLLER), marks.get(CONTROLLER)}
     only_ours = marked_by <= {None, owner.reconciler}
-    written_for = _written_for(child)
+    written_for = _written_for(child, marks)
     is_copy = written_for != child.key
     if controller is not None or (owner.adopt is True and owner.is_referenced_by(child)):
         if is_copy and owner_key(child) != owner.obj.key:
@@ -158,7 +158,8 @@ def other_reconciler_of(child: Object, owner: Owner) -> str | None:
 
 def owner_key(child: Object) -> ObjectKey | None:
     """Return the key of the owner that the marks name. If a namespace was restored as another, it is in that one."""
-    owner, written_for = _key(child.annotations.get(OWNER)), _written_for(child)
+    marks = child.annotations
+    owner, written_for = _key(marks.get(OWNER)), _written_for(child, marks)
     if owner is None or written_for is None:
         return None
     if written_for == child.key:
@@ -178,7 +179,7 @@ def explain_foreign_child(child: Object, owner: Owner) -> str:
     start = f"{what} already exists and does not belong to {owner}"
     if controller is None:
         other = f" but to {named}" if (named := owner_key(child)) else ""
-        also = "" if _written_for(child) == child.key else f" and without {WRITTEN_FOR}"
+        also = "" if _written_for(child, child.annotations) == child.key else f" and without {WRITTEN_FOR}"
         return (
             f"{start}{other}: use another name, or hand it over with the annotation {OWNER}={owner.obj.key}{also}. "
             "The manifest then replaces its content, other keys and fields are lost, and it is deleted with its owner"
@@ -217,9 +218,9 @@ def _is_mark(name: str) -> bool:
     return name in _MARKS or name.startswith((COMPLETED, SECRETS, REPLACING))
 
 
-def _written_for(child: Object) -> ObjectKey | None:
+def _written_for(child: Object, annotations: Mapping[str, str]) -> ObjectKey | None:
     """Return the key of the object for which the marks were written; None if that is of another kind."""
-    if (mark := child.annotations.get(WRITTEN_FOR)) is None:
+    if (mark := annotations.get(WRITTEN_FOR)) is None:
         return child.key
     if mark == ChildId.of(child).mark:
         return child.key

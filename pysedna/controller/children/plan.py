@@ -90,6 +90,15 @@ def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write |
     return _update(owner, desired, stored, _body(owner, desired, is_referenced=is_referenced))
 
 
+def is_stored_as_sent(desired: Desired, body: Json, created: Object | None) -> bool:
+    """Whether admission has left alone all parts of a new child that could make `next_write` return another write."""
+    if created is None:
+        return False
+    metadata, sent, field = created.metadata, body["metadata"], desired.confidential_field
+    is_same = all(metadata.get(name) == sent.get(name) for name in ("labels", "annotations", "ownerReferences"))
+    return is_same and (not field or created.get(field, {}) == body[field])
+
+
 def is_held_back(owner: Owner, desired: Desired, stored: Object) -> bool:
     """Whether `stored` is paused, and lacks a change that the reconcile asks for. A repair by hand is no such lack."""
     if not is_paused(stored):

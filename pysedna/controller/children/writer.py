@@ -106,7 +106,8 @@ class ChildWriter:
                     self._count(desired.id, write)
                 if quietly:
                     self._written_quietly.append(desired.id)
-                    if _has_work_left(desired, outcome.stored, rules):
+                    is_plain = before is None and plan.is_stored_as_sent(desired, sent.body, outcome.stored)
+                    if not is_plain and _has_work_left(desired, outcome.stored, rules):
                         self._has_work_left = True
             # If an apply leaves no managedFields, the plan would ask for the same apply forever. Stop here.
             if sent.last or (sent.method == "apply" and not _has_managers(outcome.stored)):

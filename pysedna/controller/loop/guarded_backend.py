@@ -26,7 +26,8 @@ from pysedna.controller.errors import Cancelled
 from pysedna.controller.loop.caches import CachedReader
 from workqueue import Clock
 
-_decode = ObjectDecoder(cache=FieldCache(1 << 16)).object  # each response is read only at once
+# Each response is read only briefly, so neither a large cache nor removing its managedFields would pay off.
+_decode = ObjectDecoder(cache=FieldCache(1 << 16), managed_fields=True).object
 
 
 class OnWrite(Protocol):
@@ -187,7 +188,8 @@ def _report_write(request: Request, response: bytes, on_write: OnWrite) -> None:
     if "dryRun" in request.query or "dryRun" in options or request.verb == "deletecollection":
         return
     kind, stored = (request.info.api_version, request.info.kind), _decode(response)
-    gone = request.verb == "delete" if stored.deletion_timestamp is None else not is_held(stored)
+    is_deleted = b"deletionTimestamp" in response and stored.deletion_timestamp is not None  # saves decoding
+    gone = not is_held(stored) if is_deleted else request.verb == "delete"
     if gone:  # the response is the last state of the object, or a Status
         uid = options.get("preconditions", {}).get("uid") or stored.uid
         on_write(kind, ObjectKey(request.namespace, request.name), None, uid=uid)

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
 
-from informers import InformerStopped, Object, ObjectKey, SharedInformer, Timeout
+from informers import InformerStopped, Object, ObjectKey, Timeout
 from informers.objects import is_numeric_version
 from pysedna.controller.loop.caches import Cache
 from workqueue.fork import after_fork
@@ -103,17 +103,15 @@ def _wait_for(cache: Cache, target: ObjectKey, stored: Object | None, uid: str) 
         return None  # such versions cannot be compared, so the wait might never end
     if informer.namespaces and target.namespace not in informer.namespaces:
         return None
-    if not cache.selects(stored):
-        return _until(is_listed, partial(_wait_if_cached, informer, stored))
-    return _until(is_listed, partial(informer.wait_for, stored))
+    return _until(is_listed, partial(_wait_for_write, cache, stored))
 
 
-def _wait_if_cached(informer: SharedInformer, stored: Object, timeout: float) -> None:
-    """Wait for a write that the selectors exclude. It causes an event only if the object has to leave the cache."""
-    try:
-        informer.wait_for_deletion(stored.key, stored.uid, 0.0)
-    except Timeout:
-        informer.wait_for(stored, timeout)
+def _wait_for_write(cache: Cache, stored: Object, timeout: float) -> None:
+    """Wait for the event of a write. If the selectors exclude `stored`, there is one only if it leaves the cache."""
+    cached = cache.get(stored.key) if cache.informer.has_synced(stored.namespace) else None
+    is_cached = cached is not None and cached.uid == stored.uid
+    if is_cached or cache.selects(stored):
+        cache.informer.wait_for(stored, timeout)
 
 
 def _until(is_listed: Callable[[], bool], wait: Wait) -> Wait:
