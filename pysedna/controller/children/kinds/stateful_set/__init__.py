@@ -170,7 +170,7 @@ class StatefulSetRules(KindRules):
         return succession.inheriting(creation, body) if saved or body is not creation.body else creation
 
     def _saved(self, key: ObjectKey) -> succession.Saved | None:
-        if key not in self._recorded():
+        if key not in self._recorded() or not self._owner.engine.kinds[STATEFUL_SET].owns.replace:
             return None
         revision = get_live(self._client.resource(REVISION), succession.revision_key(key))
         return succession.saved_in(revision, self._owner.latest)
