@@ -28,6 +28,7 @@ from workqueue import Clock
 
 _log = logging.getLogger(__name__)
 _POLL = 0.1
+_OFFER_SECONDS = 0.5  # between two checks of all caches
 _WARNING_SECONDS = 30.0
 
 
@@ -99,6 +100,7 @@ class Sharding:
 
     def run(self, stop: threading.Event) -> None:
         """See `Runnable.run`. After `stop`, it goes on handing over buckets until no work is left."""
+        next_offer = 0.0
         while True:
             with suppress(Empty):
                 self._follow(self._assignments.get(timeout=_POLL))
@@ -108,8 +110,10 @@ class Sharding:
                 if not self._drain():
                     return
                 continue
-            self.offer()
-            self._check_lead()
+            if time.monotonic() >= next_offer:
+                next_offer = time.monotonic() + _OFFER_SECONDS
+                self.offer()
+                self._check_lead()
             self._activate()
             if self._draining:
                 self._drain()
