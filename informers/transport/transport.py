@@ -393,7 +393,7 @@ class Transport:
 def _encode_query(call: Call) -> str:
     """Return the query of a call. Writes repeat the same few queries, so those are cached."""
     query = call.query or {}
-    is_repeated = call.verb in ("apply", "create", "patch", "update")
+    is_repeated = call.body is not None and call.verb != "raw"  # the query of a command may hold secrets
     return _encode_cached(tuple(query.items())) if is_repeated else urlencode(query, doseq=True)
 
 
