@@ -26,8 +26,7 @@ from pysedna.controller.errors import Cancelled
 from pysedna.controller.loop.caches import CachedReader
 from workqueue import Clock
 
-# Each response is read only briefly, so neither a large cache nor removing its managedFields would pay off.
-_decode = ObjectDecoder(cache=FieldCache(1 << 16), managed_fields=True).object
+_decode = ObjectDecoder(cache=FieldCache(1 << 16)).object  # each response is read only briefly, so the cache is small
 
 
 class OnWrite(Protocol):
