@@ -86,6 +86,8 @@ class OwnWrites:
             wait(timeout)
         if key in self._late:
             self._late.clear()
+        if not waits:
+            return
         with self._lock:
             if left := [wait for wait in self._waits.pop(key, ()) if wait not in waits]:
                 self._waits[key] = left

@@ -201,7 +201,8 @@ class ObjectReconciler:
         backup whose owner has not been restored yet.
         """
         with self._lock:
-            self._awaiting.expire()
+            if current is None:  # frees the memory of earlier owners; `get` ignores expired ones anyway
+                self._awaiting.expire()
             owner = self._awaiting.get(key)
             if owner is not None and current is not None and owner.deletion_timestamp is None:
                 del self._awaiting[key]  # it has opted in again, or its cleanup is about to be repeated
