@@ -183,9 +183,11 @@ class Group:
             assert not any(each.leadership and each.leadership.lost for each in survivors), (
                 f"at {self.clock.now():.1f} s"
             )
-            # Each elector has one thread that waits on the clock, and a member has a second one.
-            threads = sum(1 + (each.leadership is not None) for each in self.replicas if each.thread.is_alive())
-            return self.clock.sleepers() >= threads
+            # Each elector has one thread that waits on the clock, and a member has a second one. After a lost lease,
+            # only the thread with the pending request waits on the clock.
+            alive = [each for each in self.replicas if each.thread.is_alive()]
+            members = [each for each in alive if each.leadership and not each.leadership.lost]
+            return self.clock.sleepers() >= len(alive) + len(members)
 
         for _ in range(round(seconds / 0.05)):
             eventually(all_wait, interval=0.0005)
