@@ -50,12 +50,12 @@ name them: `make bench BENCH_ARGS="latency lists"`. The others keep their figure
 
 Each table has a new kube-apiserver and etcd on the same machine as the clients, over TLS; etcd does not wait for the
 disk. The rows take turns, and a figure is the median of its rounds. Times vary, so compare only within a table. Goals
-were set before measuring, and must hold in every round. Where a goal has been changed, the text says so. [Performance](performance.md#where-go-is-ahead) explains
-the missed ones. MB means MiB.
+were set before measuring, and must hold in every round. Where a goal has been changed, the text says so.
+[Performance](performance.md#where-go-is-ahead) explains the missed ones. MB means MiB.
 
 The goals for CPU time are relative to kopf, the most widely used operator library in Python. The ratios to Go are shown
-without a goal. The method has changed in December 2026: no operator logs a line per object or child any more. Until then,
-pysedna was measured with its default level, which logs each write, while the others logged nothing.
+without a goal. The method has changed in December 2026: no operator logs a line per object or child any more. Until
+then, pysedna was measured with its default level, which logs each write, while the others logged nothing.
 """
 TRIAL = "**This is a trial, which only checks that everything works. Its figures mean nothing.**"
 
