@@ -9,6 +9,7 @@ from __future__ import annotations
 import atexit
 import json
 import logging
+import numbers
 import os
 import threading
 from collections.abc import Callable, Mapping, Sequence
@@ -161,7 +162,7 @@ class Reporter:
         threading.Thread(target=self._run, name="sedna-reporter", daemon=True).start()
         atexit.register(self.close)
 
-    def round(self, number: int, **metrics: float) -> None:
+    def round(self, number: int, /, **metrics: float) -> None:
         """Report the progress of federated training.
 
         :param number: the round, from 1.
@@ -216,7 +217,7 @@ class Reporter:
         try:
             report = _Report(_request(self._kind, stage, status, info, models), is_result)
         except Exception as error:  # noqa: BLE001 - converting the caller's values can raise anything
-            self._note_loss(is_result, str(error))
+            self._note_loss(is_result, _describe(error))
             return
         with self._changed:
             if self._closed:
@@ -294,7 +295,7 @@ def _request(kind: str, stage: str, status: str, info: object, models: Sequence[
         "results": [{**model, "url": _on_node(str(model["url"]))} if "url" in model else model for model in models],
     }
     # The local controller refuses a whole report that contains NaN or Infinity, so they become null.
-    plain = json.loads(json.dumps(message, default=_plain), parse_constant=lambda _: None)
+    plain = json.loads(json.dumps(_plain(message)), parse_constant=lambda _: None)
     url = f"{settings.lc_server}/sedna/workers/{settings.worker_name}/info"
     return Request(url, json.dumps(plain).encode(), {"Content-Type": "application/json"})
 
@@ -305,13 +306,42 @@ def _on_node(url: str) -> str:
     return url[len(prefix) :] if url.startswith(f"{prefix}/") else url
 
 
-def _plain(value: Any) -> object:
-    """Convert what `json` does not know: other mappings, and the numbers and arrays of NumPy and PyTorch."""
+def _plain(value: Any) -> Any:
+    """Return a value as `json` knows it: without other mappings, and without the types of NumPy and PyTorch."""
     if isinstance(value, Mapping):
-        return dict(value)
+        return {_key(key): _plain(item) for key, item in value.items()}
+    if isinstance(value, (list, tuple)):
+        return [_plain(item) for item in value]
+    if value is None or isinstance(value, (str, int, float)):
+        return value
     if hasattr(value, "tolist"):
-        return value.tolist()
+        return _plain(value.tolist())
+    if isinstance(value, numbers.Number) and hasattr(value, "__float__"):  # such as a Decimal
+        return float(value)
     raise TypeError(f"expected a value that JSON can represent, got {value!r:.80}")
+
+
+def _key(key: Any) -> object:
+    """Return a key that `json` accepts. Metrics are often keyed by the NumPy integers of classes."""
+    plain = key.tolist() if hasattr(key, "tolist") else key
+    return plain if plain is None or isinstance(plain, (str, int, float)) else str(plain)
+
+
+def _total(value: Any) -> int:
+    """Return a count. An array or a list, such as the result of comparing a batch, counts as the sum of its items."""
+    plain = _plain(value)
+    if isinstance(plain, list):
+        return sum(map(_total, plain))
+    if isinstance(plain, str) or plain < 0 or plain != int(plain):
+        raise ValueError(f"expected a whole number that is not negative, got {plain!r:.80}")
+    return int(plain)
+
+
+def _describe(error: Exception) -> str:
+    try:
+        return str(error)
+    except Exception:  # noqa: BLE001 - the error may come from a class of the caller
+        return type(error).__name__
 
 
 class InferenceCounters:
@@ -328,13 +358,20 @@ class InferenceCounters:
         self._lock = threading.Lock()
         self._examples = self._hard = self._cloud_unreachable = 0
 
-    def count(self, examples: int = 1, *, hard: int = 0, cloud_unreachable: int = 0) -> None:
-        """Add to the counters, and report them. For a single example, the keywords can be booleans.
+    def count(self, examples: Any = 1, *, hard: Any = 0, cloud_unreachable: Any = 0) -> None:
+        """Add to the counters, and report them. Never raises: a call with an invalid value is logged and not counted.
+
+        Each value is a number or a boolean. It can also be an array, a tensor or a list of those, which is summed.
 
         :param examples: how many examples were answered.
         :param hard: how many of those were meant for the cloud.
         :param cloud_unreachable: how many of the hard ones the edge answered, because the cloud did not.
         """
+        try:
+            examples, hard, cloud_unreachable = map(_total, (examples, hard, cloud_unreachable))
+        except Exception as error:  # noqa: BLE001 - converting the caller's values can raise anything
+            self._reporter._note_loss(False, _describe(error))
+            return
         with self._lock:  # held while reporting, so that older totals never replace newer ones
             self._examples += examples
             self._hard += hard

@@ -207,3 +207,23 @@ def test_a_copy_of_the_file_runs_alone_and_delivers_its_result_at_exit(peer: Pee
     code = "import sedna_worker; sedna_worker.Reporter('IncrementalLearningJob', interval=0.05).completed('train')"
     subprocess.run([os.environ.get("WORKER_PYTHON", sys.executable), "-ES", "-c", code], cwd=tmp_path, check=True)
     assert [each["status"] for each in peer.accepted] == ["completed"]
+
+
+def test_arrays_are_summed_and_an_invalid_count_spoils_no_later_one(
+    peer: Peer, caplog: pytest.LogCaptureFixture
+) -> None:
+    reporter = Reporter("JointInferenceService", interval=3600)
+    counters = InferenceCounters(reporter)
+    counters.count(np.int64(3), hard=np.array([0.3, 0.9, 0.1]) < 0.6)
+    for invalid in (None, "1", -1, 0.5, float("nan"), float("inf"), {}, object()):
+        counters.count(hard=invalid)
+    counters.count(hard=np.True_, cloud_unreachable=[True])
+    reporter.close(PATIENCE)
+    assert list(peer.accepted[-1]["ownerInfo"].values()) == [4, 3, 0.75, 1]
+    assert len(caplog.messages) == 8
+
+
+def test_keys_of_any_type_do_not_drop_a_result(peer: Peer, reporter: Reporter) -> None:
+    reporter.completed("eval", {"metrics": {"recall": {np.int64(7): np.float32(0.5), (1, 2): 1}}})
+    assert reporter.close(PATIENCE)
+    assert peer.accepted[0]["results"] == [{"metrics": {"recall": {"7": 0.5, "(1, 2)": 1}}}]
