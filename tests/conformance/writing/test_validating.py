@@ -110,6 +110,7 @@ def test_a_value_of_the_wrong_json_type_cannot_be_decoded(
         ("Pod", "a", {}, "spec.containers", "Required value"),
         ("Pod", "a", container(name=""), "spec.containers[0].name", "Required value"),
         ("Pod", "a", pod(volumes=[{"name": "../b"}]), "spec.volumes[0].name", 'Invalid value: "../b": a lowercase RFC'),
+        ("Pod", "a", pod(nodeName="$NODE"), "spec.nodeName", 'Invalid value: "$NODE": a lowercase RFC 1123 subdomain'),
         ("Pod", "a", pod(restartPolicy="Sometimes"), "spec.restartPolicy", 'Unsupported value: "Sometimes": supported'),
         (
             "Deployment",

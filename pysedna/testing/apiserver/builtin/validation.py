@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 
 from informers import Json, LabelSelector, SelectorError
 from pysedna.testing.apiserver.store.failures import FieldError, quote
-from pysedna.testing.apiserver.store.naming import BAD_LABEL, LABEL, label_problems
+from pysedna.testing.apiserver.store.naming import BAD_LABEL, LABEL, label_problems, subdomain_problem
 from pysedna.testing.apiserver.store.types import ResourceType
 
 _POD_IMMUTABLE = (
@@ -104,6 +104,8 @@ def pod_spec_problems(spec: Json, path: str) -> Iterator[FieldError]:
     if spec.get("restartPolicy") not in ("Always", "OnFailure", "Never"):
         choices = ["Always", "OnFailure", "Never"]
         yield FieldError.unsupported(f"{path}.restartPolicy", spec.get("restartPolicy"), choices)
+    if (node := spec.get("nodeName")) and (problem := subdomain_problem(node)):
+        yield FieldError.invalid(f"{path}.nodeName", node, problem)
 
 
 def _env_problems(variables: list[Json], path: str) -> Iterator[FieldError]:
