@@ -14,13 +14,17 @@ from typing import Any
 
 from informers import ApiError, GroupVersionKind, Json, KindNotFoundError, Object, YAMLError, yaml
 from informers.redaction import redact
-from pysedna.sedna.api.common import GROUP
+from pysedna.sedna.api.common import DATASET, GROUP, MODEL
+from pysedna.sedna.edge.learning import hot_update_directory
+from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
 from pysedna.sedna.jobs import JobKind, JobOptions
 from pysedna.sedna.jobs.children.job import read_job
 from pysedna.sedna.jobs.children.problems import Problem
+from pysedna.sedna.jobs.children.storage import StorageLocation, storage
 from pysedna.sedna.jobs.children.workload import check, workloads_of
 from pysedna.testing import FakeClient
 from pysedna.testing.apiserver.registry.rules import UNCHECKED
+from pysedna.testing.apiserver.store.naming import subdomain_problem
 
 FieldErrors = Iterator[tuple[str, str]]
 """Paths of fields, and what is wrong with them."""
@@ -37,9 +41,15 @@ class Mistake:
 
 
 class Validator:
-    """Checks manifests against the definitions in `crds`, and jobs also against the rules of their `job_kinds`."""
+    """Checks manifests against the definitions in `crds`, and jobs also against the rules of their `job_kinds`.
 
-    def __init__(self, crds: Sequence[Json], job_kinds: Iterable[JobKind[Any]]) -> None:
+    `host_paths` are the paths of nodes that the manager allows.
+    """
+
+    def __init__(
+        self, crds: Sequence[Json], job_kinds: Iterable[JobKind[Any]], host_paths: HostPaths = DEFAULT_HOST_PATHS
+    ) -> None:
+        self._host_paths = host_paths
         self._server = FakeClient(kinds=crds)
         self._job_kinds = {kind.resource: kind for kind in job_kinds}
         served = [
@@ -84,8 +94,33 @@ class Validator:
         elif not versions and group == GROUP:  # in other groups, an unknown kind may belong to another project
             kinds = dict.fromkeys(known.kind for known in self._known if known.group == GROUP)
             yield "kind", f'Unsupported value: "{kind}": supported values: {", ".join(kinds)}'
+        elif given in (MODEL, DATASET):
+            yield from list(self._server_problems(obj)) or self._location_problems(obj["spec"])
         else:
             yield from self._server_problems(obj)
+
+    def _location_problems(self, spec: Json) -> FieldErrors:
+        """Yield what would keep every job from using a Model or a Dataset."""
+        if isinstance(problem := storage([StorageLocation("spec.url", spec["url"])], self._host_paths), Problem):
+            yield "spec.url", problem.message.removeprefix("spec.url: ")
+        if (node := spec.get("nodeName")) and (rule := subdomain_problem(node)):
+            yield "spec.nodeName", f'Invalid value: "{node}": {rule}'
+
+    def _host_path_problems(self, job: Json) -> FieldErrors:
+        """Yield the paths of nodes in the spec of a job that the manager would reject."""
+        for field, value in _fields(job["spec"], "spec"):
+            if (
+                field.endswith(".hostPath.path")
+                and isinstance(value, str)
+                and value != hot_update_directory(Object.from_dict(job))
+            ):
+                refusal = self._host_paths.check(value)
+            elif field.endswith((".outputDir", ".aggDataPath")) and isinstance(value, str):
+                refusal = self._host_paths.check_url(value)
+            else:
+                continue
+            if refusal:
+                yield field, refusal
 
     def _job_problems(self, obj: Json, kind: JobKind[Any]) -> FieldErrors:
         found = list(self._server_problems(obj))
@@ -93,7 +128,7 @@ class Validator:
         for path, template in _templates(obj.get("spec"), "spec"):
             if not any(field.startswith(path) for field in ill_formed):
                 found += [(path + field, message) for field, message in self._of_pod(template)]
-        yield from found or _controller_problems(obj, kind)
+        yield from found or [*self._host_path_problems(obj), *_controller_problems(obj, kind)]
 
     def _of_pod(self, template: Json) -> FieldErrors:
         metadata = {**(template.get("metadata") or {}), "name": "pod"}
@@ -161,6 +196,18 @@ def _templates(value: Any, path: str) -> Iterator[tuple[str, Json]]:
     elif isinstance(value, list):
         for index, item in enumerate(value):
             yield from _templates(item, f"{path}[{index}]")
+
+
+def _fields(value: Any, path: str) -> Iterator[tuple[str, Any]]:
+    """Yield the path and the value of each field that is neither an object nor a list."""
+    if isinstance(value, dict):
+        for name, child in value.items():
+            yield from _fields(child, f"{path}.{name}")
+    elif isinstance(value, list):
+        for index, item in enumerate(value):
+            yield from _fields(item, f"{path}[{index}]")
+    else:
+        yield path, value
 
 
 def _field_errors(error: ApiError) -> FieldErrors:

@@ -51,6 +51,13 @@ kind: ReidJob
 metadata: {name: a}
 spec: {template: {spec: {restartPolicy: Always, containers: [{name: c, image: i}]}}}
 """
+DATASET = """\
+apiVersion: sedna.io/v1alpha1
+kind: Dataset
+metadata: {name: d}
+spec: {url: /data/index.txt, format: txt, nodeName: edge-1}
+"""
+ETC = "{name: etc, hostPath: {path: /etc}}"
 
 
 @cache
@@ -79,6 +86,22 @@ def found(text: str) -> list[tuple[int, str]]:
         ("kind: Incr", "kind: Decr", 2, "kind: Unsupported value"),
         ("v1alpha1\nkind: Incr", "v1\nkind: Incr", 1, 'apiVersion: Unsupported value: "sedna.io/v1"'),
         ("metadata: {", "metadata: {{", 3, "invalid YAML"),
+        (
+            "      spec:\n",
+            "      spec:\n        nodeName: $EDGE_NODE\n",
+            10,
+            'spec.nodeName: Invalid value: "$EDGE_NODE"',
+        ),
+        (
+            "      spec:\n",
+            f"      spec:\n        volumes: [{ETC}]\n",
+            10,
+            "hostPath.path: host path '/etc' is in the system",
+        ),
+        ("outputDir: /", "outputDir: /var/", 23, "spec.outputDir: host path '/var/output' is in the system"),
+        (JOB, DATASET.replace("edge-1", "$NODE"), 4, 'spec.nodeName: Invalid value: "$NODE"'),
+        (JOB, DATASET.replace("/data", "/home"), 4, "spec.url: host path '/home/index.txt' is in the system"),
+        (JOB, DATASET.replace("/data/", "hf://"), 4, "spec.url: invalid URL 'hf://index.txt': expected hf://"),
         (JOB, SERVICE, 5, "restartPolicy of a-reid-0: must be OnFailure or Never"),
         (JOB, "apiVersion: apps/v2\nkind: Deployment", 2, "Kubernetes has no Deployment in apps/v2"),
         (JOB, "7", 1, "expected an object"),
@@ -109,3 +132,8 @@ def test_the_command_names_the_file_and_fails() -> None:
     assert result.exit_code == 1
     assert result.output.startswith("<stdin>:15: IncrementalLearningJob helmets: spec.trainSpec.trigger.timer.end: ")
     assert "1 mistake found" in result.output
+
+
+@pytest.mark.parametrize(("allowed", "code"), [("/data", 0), ("/models", 1), ("", 1)])
+def test_host_paths_are_checked_against_those_that_the_manager_allows(allowed: str, code: int) -> None:
+    assert CliRunner().invoke(cli, ["validate", "--allowed-host-path", allowed, "-"], input=DATASET).exit_code == code

@@ -13,6 +13,7 @@ import click
 from pysedna.cli.common import set_up_logging
 from pysedna.cli.manager_options import SUBDOMAIN, ManagerOptions, manager_options
 from pysedna.cli.sedna.edge_options import EdgeOptions, edge_options
+from pysedna.cli.sedna.host_paths import host_paths_option
 from pysedna.cli.sedna.plugins import load_controllers
 
 if TYPE_CHECKING:
@@ -29,15 +30,6 @@ def _url(context: click.Context, option: click.Parameter, value: str | None) -> 
 
         raise click.BadParameter(f"{redact_url(value)!r} is not an http:// or https:// URL.")
     return value
-
-
-def _host_paths(context: click.Context, option: click.Parameter, values: tuple[str, ...]) -> "HostPaths":
-    from pysedna.sedna.edge import HostPaths
-
-    try:
-        return HostPaths(tuple(filter(None, values)))
-    except ValueError as error:
-        raise click.BadParameter(str(error)) from error
 
 
 def _accounts(context: click.Context, option: click.Parameter, values: tuple[str, ...]) -> tuple[str, ...]:
@@ -84,15 +76,7 @@ def _accounts(context: click.Context, option: click.Parameter, values: tuple[str
     help="Image of the init container that downloads models and data for workers.",
 )
 @click.option("--hub-image", metavar="IMAGE", show_default="pysedna-hub", help="The same for hf:// URLs.")
-@click.option(
-    "--allowed-host-path",
-    "host_paths",
-    metavar="PATH",
-    multiple=True,
-    default=["/"],
-    callback=_host_paths,
-    help="Path of the nodes that jobs may use, without the system directories below it; can be repeated. '' for none.",
-)
+@host_paths_option
 @click.option(
     "--reserved-account",
     "reserved_accounts",

@@ -1,22 +1,28 @@
 """`pysedna validate`: checks manifests without a cluster."""
 
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
 from pysedna.cli.common import Failure
 from pysedna.cli.operator.manifests import folder
+from pysedna.cli.sedna.host_paths import host_paths_option
 from pysedna.cli.sedna.plugins import inspect_controllers
+
+if TYPE_CHECKING:
+    from pysedna.sedna.edge import HostPaths
 
 
 @click.command("validate", short_help="Check manifests, such as jobs, without a cluster.")
 @click.argument("files", metavar="FILE...", type=click.Path(exists=True, allow_dash=True), nargs=-1, required=True)
-def command(files: tuple[str, ...]) -> None:
+@host_paths_option
+def command(files: tuple[str, ...], host_paths: "HostPaths") -> None:
     """Check manifests without a cluster. `-` reads standard input, and a folder stands for its .yaml files.
 
     The rules are those of the API server, with the kinds of Sedna and of the installed plug-ins, and those of the
     controllers. Each mistake is reported with its file, line and field. Other custom resources are not checked, and
-    objects that a manifest refers to are not looked up.
+    objects that a manifest refers to are not looked up. Give the same --allowed-host-path as to the manager.
     """
     from informers.support import needs_extra
 
@@ -24,7 +30,7 @@ def command(files: tuple[str, ...]) -> None:
         from pysedna.sedna.validate import Validator
 
     installed = inspect_controllers()
-    validator = Validator(installed.crds(), installed.job_kinds)
+    validator = Validator(installed.crds(), installed.job_kinds, host_paths)
     count = 0
     for name in (name for given in files for name in _expand(given)):
         with click.open_file(name) as file:

@@ -1,0 +1,28 @@
+"""The option `--allowed-host-path`, which `pysedna manager` enforces and `pysedna validate` checks against."""
+
+from typing import TYPE_CHECKING
+
+import click
+
+if TYPE_CHECKING:
+    from pysedna.sedna.edge import HostPaths
+
+
+def _host_paths(context: click.Context, option: click.Parameter, values: tuple[str, ...]) -> "HostPaths":
+    from pysedna.sedna.edge import HostPaths
+
+    try:
+        return HostPaths(tuple(filter(None, values)))
+    except ValueError as error:
+        raise click.BadParameter(str(error)) from error
+
+
+host_paths_option = click.option(
+    "--allowed-host-path",
+    "host_paths",
+    metavar="PATH",
+    multiple=True,
+    default=["/"],
+    callback=_host_paths,
+    help="Path of the nodes that jobs may use, without the system directories below it; can be repeated. '' for none.",
+)
