@@ -71,6 +71,7 @@ class Launcher:
             files.prepare(volume)
         for mount in used:
             files.prepare_source(mount)
+        launch["termination_message"] = _termination_message_file(container, used)
         if not self._private_mounts:
             return _with_rewritten_paths(launch, used, self._services.names(namespace))
         self._services.write_hosts_file(pod, paths.hosts)
@@ -127,6 +128,19 @@ def _with_rewritten_paths(launch: dict[str, Any], used: Sequence[Mount], hosts: 
         "cwd": other(launch["cwd"]),
         "mounts": None,
     }
+
+
+def _termination_message_file(container: JsonView, used: Sequence[Mount]) -> str | None:
+    """Return the file of this machine behind `terminationMessagePath`; None unless that path is in a volume."""
+    path = Path(os.path.normpath(container.get("terminationMessagePath") or "/"))
+    around = [mount for mount in used if path.parent.is_relative_to(mount.target) and not mount.read_only]
+    if not around:
+        return None
+    mount = max(around, key=lambda mount: mount.target)
+    file = mount.source / path.relative_to(mount.target)
+    if file.is_file():  # of the previous run
+        file.unlink()
+    return str(file)
 
 
 def _memory_limit(container: JsonView) -> int | None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import os
 import subprocess
 import sys
 import threading
@@ -17,6 +18,7 @@ from pysedna.testing.cluster.processes.files import replace
 
 SHIM = [sys.executable, "-I", "-S", str(Path(__file__).with_name("shim"))]
 _KILLED = 137  # 128 + SIGKILL
+_MESSAGE_LIMIT = 4096  # bytes, as in a kubelet
 
 
 class Process:
@@ -28,7 +30,7 @@ class Process:
     """
 
     def __init__(self, launch: Mapping[str, Any], file: Path, report: Callable[[Mapping[str, Any]], None]) -> None:
-        self._report = report
+        self._report, self._message_file = report, launch.get("termination_message")
         self._lock = threading.Lock()
         self._shim = subprocess.Popen(
             SHIM, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True
@@ -86,4 +88,10 @@ class Process:
                     end["exit_code"] = code if code >= 0 else 128 - code
                     if message["out_of_memory"]:
                         end["reason"] = "OOMKilled"
-        self._report({**end, "ended": time.time()})
+        self._report({"message": self._termination_message(), **end, "ended": time.time()})
+
+    def _termination_message(self) -> str:
+        if self._message_file is not None and os.path.isfile(self._message_file):
+            with suppress(OSError), open(self._message_file, "rb") as file:
+                return file.read(_MESSAGE_LIMIT).decode(errors="replace")
+        return ""
