@@ -1,0 +1,173 @@
+"""The files that a node keeps for the next pods of its workers. Several processes may use the cache at the same time.
+
+`blobs/DIGEST` has the bytes of one file, as far as they have arrived. Nothing records that a blob is complete or
+intact: each pod verifies the hash, so neither a power cut nor an administrator can make a damaged file look ready.
+
+`leases/WORKER-LISTING.STATE` says that a worker needs the blobs of a listing. A blob without a lease is deleted, which
+cannot harm a running pod, because each pod has its own copy. Unless its process still runs, a lease ends when:
+
+- Its worker has completed another listing, or has begun another one while this one was still pending.
+- Its worker has not started a pod for 30 days. The cache cannot see that a job has been deleted.
+- Another download needs the space.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import hashlib
+import os
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+from typing import BinaryIO
+
+import msgspec
+
+from pysedna.sedna.hub.files import File, Listing
+from pysedna.sedna.hub.outcome import DownloadError, Failure
+
+LEASE_SECONDS = 30 * 24 * 3600
+_PENDING, _COMPLETE = ".pending", ".complete"
+
+
+class Cache:
+    """The cache in `directory`, as one worker uses it. `worker` is any text that all pods of that worker share.
+
+    :raises OSError: the directory cannot be written.
+    """
+
+    def __init__(self, directory: Path, worker: str) -> None:
+        self.directory = directory / str(os.geteuid())  # one user could not continue the files of another
+        self._blobs, self._leases, self._worker = self.directory / "blobs", self.directory / "leases", digest(worker)
+        self.directory.mkdir(0o700, parents=True, exist_ok=True)
+        self._blobs.mkdir(exist_ok=True)
+        self._leases.mkdir(exist_ok=True)
+        self.lock_file = self.directory / "lock"
+        self.lock_file.touch()
+
+    def complete_listings(self) -> list[Listing]:
+        """Return the listings that any worker has downloaded completely, the most recently used one first."""
+        with _locked(self.lock_file):
+            leases = sorted(self._leases.glob(f"*{_COMPLETE}"), key=lambda lease: -lease.stat().st_mtime)
+            return [listing for lease in leases if (listing := read_listing(lease))]
+
+    def missing_bytes(self, listing: Listing) -> int:
+        """Return how many bytes of a listing have not arrived yet."""
+        sizes = {file.digest: file.size for file in listing.files}
+        return sum(max(0, size - size_of(self._blobs / name)) for name, size in sizes.items())
+
+    @contextmanager
+    def lease(self, listing: Listing) -> Iterator[None]:
+        """Keep the blobs of a listing. If the block succeeds, the listing replaces the worker's earlier one."""
+        content = msgspec.json.encode(listing)
+        pending = self._leases / f"{self._worker}-{digest(content.decode())}{_PENDING}"
+        complete = pending.with_suffix(_COMPLETE)
+
+        def is_replaced(lease: Path) -> bool:
+            return lease == pending or (lease != complete and self._is_own(lease, _COMPLETE))
+
+        with ExitStack() as until_the_end:
+            with _locked(self.lock_file):
+                held = until_the_end.enter_context(pending.open("wb", buffering=0))
+                fcntl.flock(held, fcntl.LOCK_SH)  # tells other processes that this one still runs
+                held.write(content)
+                if self.missing_bytes(listing):
+                    self._end_leases(lambda lease: self._is_own(lease, _PENDING))
+            yield
+            with _locked(self.lock_file):
+                write_listing(complete, listing)
+                held.close()
+                self._end_leases(is_replaced)
+
+    def make_room(self, needed: int) -> None:
+        """End the leases of all processes that no longer run, if that frees `needed` bytes."""
+        with _locked(self.lock_file):
+            in_use = self._digests([lease for lease in self._leases.iterdir() if _is_held(lease)])
+            if sum(size_of(blob) for blob in self._blobs.iterdir() if blob.name not in in_use) >= needed:
+                self._end_leases(lambda lease: True)
+
+    def provide(self, file: File, fetch: Callable[[File, BinaryIO], None]) -> Path:
+        """Return the path of the verified blob of a file. Call it inside `lease`.
+
+        :param fetch: appends the bytes that the blob lacks.
+        :raises DownloadError: the hub has sent other bytes than those that the commit has.
+        """
+        path = self._blobs / file.digest
+        with _locked(path) as blob:
+            while True:
+                had_bytes = blob.seek(0, os.SEEK_END) > 0
+                if blob.tell() < file.size:
+                    fetch(file, blob)
+                if file.matches(blob):
+                    os.fsync(blob.fileno())
+                    return path
+                blob.truncate(0)
+                if not had_bytes:  # otherwise the damage may be in the old bytes, and a second attempt repairs it
+                    raise DownloadError(Failure.INCOMPLETE, f"{file.path} does not have the hash {file.digest}")
+
+    def _is_own(self, lease: Path, state: str) -> bool:
+        return lease.name.startswith(self._worker) and lease.suffix == state
+
+    def _end_leases(self, is_over: Callable[[Path], bool]) -> None:
+        """Delete these leases, the expired ones, and the blobs without a lease. The caller has locked the cache."""
+        for lease in self._leases.iterdir():
+            if (is_over(lease) or _is_expired(lease)) and not _is_held(lease):
+                lease.unlink()
+        needed = self._digests(list(self._leases.iterdir()))
+        for blob in self._blobs.iterdir():
+            if blob.name not in needed:
+                blob.unlink()
+
+    def _digests(self, leases: list[Path]) -> set[str]:
+        return {file.digest for lease in leases if (listing := read_listing(lease)) for file in listing.files}
+
+
+def read_listing(path: Path) -> Listing | None:
+    """Return the listing in a file, or None if the file is missing or damaged."""
+    with suppress(OSError, ValueError, msgspec.DecodeError):
+        return msgspec.json.decode(path.read_bytes(), type=Listing)
+    return None
+
+
+def write_listing(path: Path, listing: Listing) -> None:
+    """Store a listing so that it survives a power cut. An existing file with the same content is only touched."""
+    if read_listing(path) == listing:
+        return path.touch()
+    with path.open("wb") as file:
+        file.write(msgspec.json.encode(listing))
+        file.flush()
+        return os.fsync(file.fileno())
+
+
+def digest(text: str) -> str:
+    """Return a short hash that can be part of the name of a file."""
+    return hashlib.sha256(text.encode()).hexdigest()[:16]
+
+
+def size_of(path: Path) -> int:
+    """Return the size of a file in bytes; 0 if the file does not exist."""
+    try:
+        return path.stat().st_size
+    except FileNotFoundError:
+        return 0
+
+
+@contextmanager
+def _locked(path: Path) -> Iterator[BinaryIO]:
+    with path.open("a+b") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        yield file
+
+
+def _is_held(lease: Path) -> bool:
+    with lease.open("rb") as file:
+        try:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return True
+        return False
+
+
+def _is_expired(lease: Path) -> bool:
+    return lease.stat().st_mtime < time.time() - LEASE_SECONDS

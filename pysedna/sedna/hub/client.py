@@ -1,0 +1,186 @@
+"""The three requests that a download sends to a hub: the commit of a revision, its files, and the bytes of a file.
+
+Files are fetched with plain HTTP, which a hub also offers for the files that it stores in Xet. A request for a file
+starts after the last byte that has arrived, so a link that drops costs only time.
+
+The requests are asynchronous for one reason: `asyncio.timeout` limits all steps of a request together, even if a server
+sends one byte at a time. See https://huggingface.co/docs/hub/api.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import time
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from typing import Annotated, Any, BinaryIO
+from urllib.parse import quote
+
+import httpx2
+import msgspec
+from msgspec import Meta
+
+from pysedna.sedna.hub.files import File
+from pysedna.sedna.hub.outcome import COMMIT, TOKEN, DownloadError, Failure
+
+LOOKUP_SECONDS = 30.0  # for the commit and the list of its files
+STALL_SECONDS, STALL_BYTES = 120.0, 1 << 16  # a download fails if fewer bytes arrive in this time
+RETRY_SECONDS = 2.0
+_SILENCE = httpx2.Timeout(30.0, connect=10.0)  # seconds until a connection counts as lost
+_MAX_PAGE = 1 << 24  # bytes of JSON
+_LOG_SECONDS = 5.0
+
+
+class UnreachableError(DownloadError):
+    """The hub has not answered, or something else has answered in its place."""
+
+    def __init__(self, detail: str) -> None:
+        super().__init__(Failure.INCOMPLETE, f"the hub is unreachable: {detail}")
+
+
+class _Revision(msgspec.Struct):
+    sha: Annotated[str, Meta(pattern=rf"^{COMMIT}\Z")]
+
+
+class _Lfs(msgspec.Struct):
+    oid: str
+
+
+class _Entry(msgspec.Struct):
+    type: str
+    path: str
+    oid: str
+    size: int = 0
+    lfs: _Lfs | None = None
+
+
+class Repository:
+    """A model repository on the hub at `endpoint`. `token` may be empty. `log` gets the progress and the retries."""
+
+    def __init__(self, endpoint: str, name: str, token: str, log: Callable[[str], None]) -> None:
+        if not re.fullmatch(r"[!-~]*", token):  # the error of the HTTP client would quote the token
+            raise DownloadError(Failure.REJECTED, f"{TOKEN} contains spaces or other characters that no token has")
+        self._endpoint, self._name, self._token, self._log = endpoint.rstrip("/"), name, token, log
+
+    def look_up(self, revision: str) -> tuple[str, list[File]]:
+        """Return the commit that a revision names, and its files. Raises DownloadError or UnreachableError."""
+        try:
+            return asyncio.run(asyncio.wait_for(self._look_up(revision), LOOKUP_SECONDS))
+        except TimeoutError:
+            raise UnreachableError(f"no complete answer within {LOOKUP_SECONDS:g} s") from None
+        except msgspec.DecodeError as error:  # such as the login page of a network
+            raise UnreachableError(f"the answer is not that of a hub: {error}") from None
+
+    def fetch(self, commit: str, file: File, target: BinaryIO) -> None:
+        """Append the bytes of `file` that `target` lacks. Raises DownloadError, or OSError for the disk."""
+        try:
+            asyncio.run(self._fetch(f"{self._endpoint}/{self._name}/resolve/{commit}/{quote(file.path)}", file, target))
+        except TimeoutError:
+            message = f"{file.path}: fewer than {STALL_BYTES} bytes have arrived in {STALL_SECONDS:g} s"
+            raise DownloadError(Failure.INCOMPLETE, message) from None
+
+    async def _look_up(self, revision: str) -> tuple[str, list[File]]:
+        api = f"{self._endpoint}/api/models/{self._name}"
+        commit = (await self._page(f"{api}/revision/{quote(revision, safe='')}", _Revision))[0].sha
+        entries: list[_Entry] = []
+        query = "recursive=true&expand=false"
+        while query:
+            page, query = await self._page(f"{api}/tree/{commit}?{query}", list[_Entry])
+            entries += page
+        return commit, [_file(entry) for entry in entries if entry.type == "file"]
+
+    async def _page(self, url: str, type: Any) -> tuple[Any, str]:
+        """Return a decoded answer, and the query for the next page. The token is never sent to the host of a link."""
+        async with self._get(url, {}) as response:
+            body = bytearray()
+            async for chunk in response.aiter_bytes():
+                body += chunk
+                if len(body) > _MAX_PAGE:
+                    raise UnreachableError(f"an answer has more than {_MAX_PAGE} bytes")
+            return msgspec.json.decode(body, type=type), response.links.get("next", {}).get("url", "").partition("?")[2]
+
+    async def _fetch(self, url: str, file: File, target: BinaryIO) -> None:
+        async with asyncio.timeout(STALL_SECONDS) as deadline:
+            progress = _Progress(file, deadline, self._log)
+            while True:
+                try:
+                    return await self._append(url, file, target, progress)
+                except UnreachableError as error:
+                    self._log(f"{file.path}: {error}; trying again from byte {target.tell()}")
+                    await asyncio.sleep(RETRY_SECONDS)
+
+    async def _append(self, url: str, file: File, target: BinaryIO, progress: _Progress) -> None:
+        headers = {"Accept-Encoding": "identity", **({"Range": f"bytes={target.tell()}-"} if target.tell() else {})}
+        async with self._get(url, headers) as response:
+            position = _first_byte(response, file, target.tell())
+            async for chunk in response.aiter_bytes():
+                # A server that ignores Range sends the bytes again that we have already.
+                target.write(chunk[max(0, target.tell() - position) : file.size - position])
+                target.flush()
+                position += len(chunk)
+                progress.reach(position)
+                if position >= file.size:
+                    return
+        raise UnreachableError("the answer has ended early")
+
+    @asynccontextmanager
+    async def _get(self, url: str, headers: dict[str, str]) -> AsyncIterator[httpx2.Response]:
+        """Yield a successful response. The client drops the token when it is redirected to another host."""
+        authorization = {"Authorization": f"Bearer {self._token}"} if self._token else {}
+        try:
+            async with (
+                httpx2.AsyncClient(timeout=_SILENCE, follow_redirects=True) as client,
+                client.stream("GET", url, headers={**headers, **authorization}) as response,
+            ):
+                self._check(response)
+                yield response
+        except (httpx2.HTTPError, httpx2.InvalidURL) as error:
+            raise UnreachableError(f"{type(error).__name__} {error}".strip()) from None
+
+    def _check(self, response: httpx2.Response) -> None:
+        code, detail = response.status_code, f"HTTP status {response.status_code}"
+        if code >= 500 or code in (408, 429):
+            raise UnreachableError(detail)
+        # Without a token, the hub answers 401 both for a private model and for one that does not exist.
+        if response.headers.get("X-Error-Code") == "GatedRepo" or (self._token and code in (401, 403)):
+            raise DownloadError(Failure.REJECTED, f"the hub denies access to {self._name}: {detail}")
+        if code in (401, 403, 404):
+            raise DownloadError(Failure.NOT_FOUND, f"the hub does not show {self._name} or this revision: {detail}")
+        if code not in (200, 206):
+            raise DownloadError(Failure.INCOMPLETE, f"unexpected answer for {self._name}: {detail}")
+
+
+class _Progress:
+    """Postpones the deadline of a file while bytes keep arriving, and logs how many there are."""
+
+    def __init__(self, file: File, deadline: asyncio.Timeout, log: Callable[[str], None]) -> None:
+        self._file, self._deadline, self._log = file, deadline, log
+        self._mark, self._logged = 0, time.monotonic()
+
+    def reach(self, position: int) -> None:
+        if position < self._mark + STALL_BYTES:
+            return
+        self._mark = position
+        self._deadline.reschedule(asyncio.get_running_loop().time() + STALL_SECONDS)
+        if time.monotonic() >= self._logged + _LOG_SECONDS:
+            self._logged = time.monotonic()
+            self._log(f"{self._file.path}: {position / 1e6:.0f} of {self._file.size / 1e6:.0f} MB")
+
+
+def _file(entry: _Entry) -> File:
+    digest = entry.lfs.oid if entry.lfs else entry.oid
+    if set(digest) == {"*"}:
+        raise DownloadError(Failure.REJECTED, "the model is gated: the hub hides the hashes of its files")
+    return msgspec.convert({"path": entry.path, "size": entry.size, "digest": digest}, File)
+
+
+def _first_byte(response: httpx2.Response, file: File, present: int) -> int:
+    """Return where in the file the body of a response starts, if that body continues the bytes that are `present`."""
+    part = re.match(r"bytes (\d{1,20})-", response.headers.get("Content-Range", ""))
+    if part and int(part[1]) <= present:
+        return int(part[1])
+    length = response.headers.get("Content-Length")
+    if response.status_code == 200 and (length in (None, str(file.size)) or "Content-Encoding" in response.headers):
+        return 0
+    raise UnreachableError("the answer is not the requested part of the file")

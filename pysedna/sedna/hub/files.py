@@ -1,0 +1,133 @@
+"""The files of a commit, and which of them a Model needs.
+
+A repository often has the same model several times: in several formats, and in several precisions of one format. A
+worker loads only one of these, and the others can be ten times as large.
+
+- If the URL has patterns, the Model needs exactly the files that match them.
+- Otherwise it needs the weights in its format, and all files that are not weights, such as the tokenizer. Of weights
+  that exist in several precisions, it needs the file whose name has no precision. If there is none, we cannot choose.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+from collections.abc import Sequence
+from fnmatch import fnmatchcase
+from typing import Annotated, BinaryIO
+
+import msgspec
+from msgspec import Meta
+
+from pysedna.sedna.hub.outcome import COMMIT, DownloadError, Failure
+
+# For each format, the suffixes of its weights. A Model may give the name of a format, or one of these suffixes.
+_FORMATS = {
+    "safetensors": ("safetensors",),
+    "gguf": ("gguf",),
+    "onnx": ("onnx", "onnx_data", "onnx.data", "ort"),
+    "pytorch": ("bin", "pt", "pth", "ckpt"),
+    "tensorflow": ("h5", "keras", "pb"),
+    "tflite": ("tflite",),
+    "flax": ("msgpack",),
+    "coreml": ("mlmodel",),
+    "rust": ("ot",),
+    "numpy": ("npz",),
+}
+_SUFFIX = re.compile(rf"\.({'|'.join(re.escape(end) for ends in _FORMATS.values() for end in ends)})$", re.IGNORECASE)
+_SHARD = re.compile(r"-\d+-of-\d+")
+# Such as fp16, int8, quantized, O3, qint8_avx512, q4f16, Q4_K_M or UD-IQ2_XS, between two separators.
+_PRECISION = re.compile(
+    r"(?:^|[/._-])(?:(?:bf|fp?)(?:8|16|32)|u?int[48]|bnb4|quantized|o[1-4]|qu?int8\w*|(?:ud-)?[it]?q\d\w*)(?=[/._-]|$)",
+    re.IGNORECASE,
+)
+_CHUNK = 1 << 20  # bytes
+
+
+class File(msgspec.Struct, frozen=True):
+    """A file of a commit. `digest` is the SHA-256 of a file in Git LFS, and the id of the Git blob for any other."""
+
+    path: Annotated[str, Meta(pattern=r"^(?!(.*/)?\.{0,2}(/|$))[^\x00-\x1f]+\Z")]  # cannot leave its directory
+    size: Annotated[int, Meta(ge=0)]
+    digest: Annotated[str, Meta(pattern=r"^([0-9a-f]{40}|[0-9a-f]{64})\Z")]
+
+    def matches(self, content: BinaryIO) -> bool:
+        """Whether an open file has exactly the content of this file."""
+        if content.seek(0, os.SEEK_END) != self.size:
+            return False
+        # Git hashes a header before the content. Some mirrors have no Git repository, and hash only the content.
+        hashes = (
+            [hashlib.sha256()] if len(self.digest) == 64 else [hashlib.sha1(b"blob %d\0" % self.size), hashlib.sha1()]
+        )
+        content.seek(0)
+        while chunk := content.read(_CHUNK):
+            for each in hashes:
+                each.update(chunk)
+        return any(each.hexdigest() == self.digest for each in hashes)
+
+
+class Listing(msgspec.Struct, frozen=True):
+    """The files that a Model needs.
+
+    :param source: a hash of the hub, the repository, and the patterns or the format.
+    :param revision: the revision in the URL. It named `commit` when the hub was asked.
+    """
+
+    source: str
+    revision: str
+    commit: Annotated[str, Meta(pattern=rf"^{COMMIT}\Z")]
+    files: tuple[File, ...]
+
+    def answers(self, source: str, revision: str) -> bool:
+        """Whether these files can stand in for a revision while the hub is unreachable."""
+        return self.source == source and revision in (self.revision, self.commit)
+
+
+def select(files: Sequence[File], patterns: Sequence[str], format: str) -> list[File]:
+    """Return the files that a Model needs. Without patterns and a format, these are all files.
+
+    :raises DownloadError: the repository lacks the files, or has them in several precisions.
+    """
+    if patterns:
+        for pattern in patterns:
+            if not any(_matches(file, pattern) for file in files):
+                raise DownloadError(Failure.NO_FILES, f"no file matches {pattern}; the commit has {_names(files)}")
+        return [file for file in files if any(_matches(file, pattern) for pattern in patterns)]
+    if not files:
+        raise DownloadError(Failure.NO_FILES, "the commit has no files")
+    weights = {file: match[1].lower() for file in files if (match := _SUFFIX.search(file.path))}
+    if not format or not weights:
+        return list(files)
+    suffixes = next((ends for name, ends in _FORMATS.items() if format.lower() in (name, *ends)), ())
+    in_format = [file for file, suffix in weights.items() if suffix in suffixes]
+    if not in_format:
+        raise DownloadError(
+            Failure.NO_FILES, f"no weights have the format {format}; the commit has {_names([*weights])}"
+        )
+    needed = _in_one_precision(in_format)
+    return [file for file in files if file in needed or file not in weights]
+
+
+def _matches(file: File, pattern: str) -> bool:
+    return fnmatchcase(file.path, pattern) or fnmatchcase(file.path, f"{pattern.rstrip('/')}/*")
+
+
+def _in_one_precision(weights: Sequence[File]) -> set[File]:
+    """Return the weights without those that are another precision of the same part of the model."""
+    parts: dict[str, dict[str, list[File]]] = {}  # by their names without and with the precision
+    for file in weights:
+        name = _SHARD.sub("", _SUFFIX.sub("", file.path))
+        parts.setdefault(_PRECISION.sub("", name).lstrip("/"), {}).setdefault(name, []).append(file)
+    needed: set[File] = set()
+    for plain, variants in parts.items():
+        first_files = [files[0] for files in variants.values()]
+        if plain not in variants and len(variants) > 1:
+            raise DownloadError(Failure.AMBIGUOUS, f"the URL must name one of {_names(first_files)}")
+        needed.update(variants.get(plain) or next(iter(variants.values())))
+    return needed
+
+
+def _names(files: Sequence[File], limit: int = 30) -> str:
+    more = f" and {len(files) - limit} more" if len(files) > limit else ""
+    return ", ".join(file.path for file in files[:limit]) + more

@@ -1,0 +1,52 @@
+"""How a download ends, in the terms that the program and the manager share. Pure."""
+
+from __future__ import annotations
+
+import enum
+import re
+from dataclasses import dataclass
+
+TOKEN = "HF_TOKEN"
+"""The variable with the token, and its key in the Secret of a Model."""
+COMMIT = "[0-9a-f]{40}"
+_OFFLINE = " (the hub is unreachable)"
+
+
+class Failure(enum.IntEnum):
+    """The exit codes of a download that has failed."""
+
+    NOT_FOUND = 10
+    REJECTED = 11
+    INCOMPLETE = 12
+    NO_FILES = 13
+    AMBIGUOUS = 14
+    NO_SPACE = 15
+
+
+class DownloadError(Exception):
+    """Ends the program with the exit code `failure`. The message is written to the log of the container."""
+
+    def __init__(self, failure: Failure, message: str) -> None:
+        super().__init__(message)
+        self.failure = failure
+
+
+@dataclass(frozen=True, slots=True)
+class Report:
+    """The termination message of a download that has succeeded.
+
+    :param commit: the commit whose files the pod has.
+    :param is_offline: the hub was unreachable, so the revision may name a newer commit by now.
+    """
+
+    commit: str
+    is_offline: bool = False
+
+    @classmethod
+    def parse(cls, message: str) -> Report | None:
+        """Return the report in a termination message, or None if the message is any other text."""
+        match = re.fullmatch(f"commit ({COMMIT})({re.escape(_OFFLINE)})?", message)
+        return cls(match[1], bool(match[2])) if match else None
+
+    def __str__(self) -> str:
+        return f"commit {self.commit}{_OFFLINE if self.is_offline else ''}"

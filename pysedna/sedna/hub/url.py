@@ -1,0 +1,50 @@
+"""The URL of a model on a hub. Pure."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+
+URL_SYNTAX = "hf://ORGANIZATION/NAME[/FILES][:REVISION]"
+_NAME = r"\w(?:[\w.-]{0,94}\w)?"
+_PATTERN = r"[\w*][\w.*+=/-]{0,199}"
+_URL = re.compile(
+    rf"(?i:hf)://(?!.*\.\.)(?P<repository>{_NAME}/{_NAME})"
+    rf"(?:/(?P<patterns>{_PATTERN}(?:,{_PATTERN}){{0,19}}))?"
+    r"(?::(?P<revision>\w[\w./-]{0,199}))?",
+    re.ASCII,
+)
+
+
+@dataclass(frozen=True, slots=True)
+class ModelUrl:
+    """The parts of an `hf://` URL.
+
+    :param repository: such as "HuggingFaceTB/SmolLM2-135M-Instruct".
+    :param patterns: paths of files or folders in the repository, in which `*` matches any text. Empty if the URL has
+        none; the format of the Model then chooses the files.
+    :param revision: a branch, a tag or a commit.
+    """
+
+    repository: str
+    patterns: tuple[str, ...] = ()
+    revision: str = "main"
+
+    @property
+    def path(self) -> str:
+        """The single file or folder that the URL names; empty if it names none or several."""
+        is_single = len(self.patterns) == 1 and "*" not in self.patterns[0]
+        return self.patterns[0].rstrip("/") if is_single else ""
+
+    def __str__(self) -> str:
+        files = f"/{','.join(self.patterns)}" if self.patterns else ""
+        return f"hf://{self.repository}{files}:{self.revision}"
+
+
+def parse(url: str) -> ModelUrl | None:
+    """Return the parts of a URL that follows `URL_SYNTAX`, or None for any other text."""
+    match = _URL.fullmatch(url)
+    if match is None or "--" in match["repository"]:  # the hub allows no such name
+        return None
+    patterns = tuple(match["patterns"].split(",")) if match["patterns"] else ()
+    return ModelUrl(match["repository"], patterns, match["revision"] or "main")
