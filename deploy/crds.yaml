@@ -62,7 +62,7 @@ spec:
               url:
                 type: string
                 minLength: 1
-                description: A path on the node, or an s3, http or https URL.
+                description: A path on the node, or an s3, http, https or hf URL.
               format:
                 type: string
                 minLength: 1
@@ -208,7 +208,7 @@ spec:
               url:
                 type: string
                 minLength: 1
-                description: A path on the node, or an s3, http or https URL.
+                description: A path on the node, or an s3, http, https or hf URL.
               format:
                 type: string
                 minLength: 1
@@ -804,6 +804,25 @@ spec:
                 type: integer
                 minimum: 0
                 format: int64
+              models:
+                type: array
+                items:
+                  description: The commit of a model on a hub that pods of a worker
+                    have. With `hubUnreachable`, a newer one may exist.
+                  type: object
+                  properties:
+                    worker:
+                      type: string
+                    url:
+                      type: string
+                    commit:
+                      type: string
+                    hubUnreachable:
+                      type: boolean
+                  required:
+                  - worker
+                  - url
+                  - commit
               conditions:
                 type: array
                 items:
@@ -1350,6 +1369,25 @@ spec:
                 type: integer
                 minimum: 0
                 format: int64
+              models:
+                type: array
+                items:
+                  description: The commit of a model on a hub that pods of a worker
+                    have. With `hubUnreachable`, a newer one may exist.
+                  type: object
+                  properties:
+                    worker:
+                      type: string
+                    url:
+                      type: string
+                    commit:
+                      type: string
+                    hubUnreachable:
+                      type: boolean
+                  required:
+                  - worker
+                  - url
+                  - commit
               phase:
                 enum:
                 - Failed
@@ -1367,6 +1405,42 @@ spec:
                 format: date-time
                 minItems: 1
                 maxItems: 0
+              inputs:
+                description: What all pods of a run use, including later ones. A change
+                  of the spec starts a run with another `specHash`.
+                type: object
+                properties:
+                  specHash:
+                    type: string
+                  objects:
+                    type: array
+                    items:
+                      description: A Model or Dataset as it was when a run started.
+                        Credentials in the URL are left out.
+                      type: object
+                      properties:
+                        kind:
+                          type: string
+                        name:
+                          type: string
+                        url:
+                          type: string
+                        format:
+                          type: string
+                        credentialName:
+                          type: string
+                        nodeName:
+                          type: string
+                        commit:
+                          type: string
+                          pattern: ^[0-9a-f]{40}$
+                      required:
+                      - kind
+                      - name
+                      - url
+                required:
+                - specHash
+                - objects
               conditions:
                 type: array
                 items:
@@ -3720,6 +3794,25 @@ spec:
                 type: integer
                 minimum: 0
                 format: int64
+              models:
+                type: array
+                items:
+                  description: The commit of a model on a hub that pods of a worker
+                    have. With `hubUnreachable`, a newer one may exist.
+                  type: object
+                  properties:
+                    worker:
+                      type: string
+                    url:
+                      type: string
+                    commit:
+                      type: string
+                    hubUnreachable:
+                      type: boolean
+                  required:
+                  - worker
+                  - url
+                  - commit
               conditions:
                 type: array
                 items:
@@ -4244,6 +4337,25 @@ spec:
                 type: integer
                 minimum: 0
                 format: int64
+              models:
+                type: array
+                items:
+                  description: The commit of a model on a hub that pods of a worker
+                    have. With `hubUnreachable`, a newer one may exist.
+                  type: object
+                  properties:
+                    worker:
+                      type: string
+                    url:
+                      type: string
+                    commit:
+                      type: string
+                    hubUnreachable:
+                      type: boolean
+                  required:
+                  - worker
+                  - url
+                  - commit
               conditions:
                 type: array
                 items:
@@ -4605,6 +4717,25 @@ spec:
                 type: integer
                 minimum: 0
                 format: int64
+              models:
+                type: array
+                items:
+                  description: The commit of a model on a hub that pods of a worker
+                    have. With `hubUnreachable`, a newer one may exist.
+                  type: object
+                  properties:
+                    worker:
+                      type: string
+                    url:
+                      type: string
+                    commit:
+                      type: string
+                    hubUnreachable:
+                      type: boolean
+                  required:
+                  - worker
+                  - url
+                  - commit
               conditions:
                 type: array
                 items:
@@ -4985,6 +5116,25 @@ spec:
                 type: integer
                 minimum: 0
                 format: int64
+              models:
+                type: array
+                items:
+                  description: The commit of a model on a hub that pods of a worker
+                    have. With `hubUnreachable`, a newer one may exist.
+                  type: object
+                  properties:
+                    worker:
+                      type: string
+                    url:
+                      type: string
+                    commit:
+                      type: string
+                    hubUnreachable:
+                      type: boolean
+                  required:
+                  - worker
+                  - url
+                  - commit
               phase:
                 enum:
                 - Failed
@@ -5002,6 +5152,42 @@ spec:
                 format: date-time
                 minItems: 1
                 maxItems: 0
+              inputs:
+                description: What all pods of a run use, including later ones. A change
+                  of the spec starts a run with another `specHash`.
+                type: object
+                properties:
+                  specHash:
+                    type: string
+                  objects:
+                    type: array
+                    items:
+                      description: A Model or Dataset as it was when a run started.
+                        Credentials in the URL are left out.
+                      type: object
+                      properties:
+                        kind:
+                          type: string
+                        name:
+                          type: string
+                        url:
+                          type: string
+                        format:
+                          type: string
+                        credentialName:
+                          type: string
+                        nodeName:
+                          type: string
+                        commit:
+                          type: string
+                          pattern: ^[0-9a-f]{40}$
+                      required:
+                      - kind
+                      - name
+                      - url
+                required:
+                - specHash
+                - objects
               conditions:
                 type: array
                 items:
@@ -5381,6 +5567,25 @@ spec:
                 type: integer
                 minimum: 0
                 format: int64
+              models:
+                type: array
+                items:
+                  description: The commit of a model on a hub that pods of a worker
+                    have. With `hubUnreachable`, a newer one may exist.
+                  type: object
+                  properties:
+                    worker:
+                      type: string
+                    url:
+                      type: string
+                    commit:
+                      type: string
+                    hubUnreachable:
+                      type: boolean
+                  required:
+                  - worker
+                  - url
+                  - commit
               phase:
                 enum:
                 - Failed
@@ -5398,6 +5603,42 @@ spec:
                 format: date-time
                 minItems: 1
                 maxItems: 0
+              inputs:
+                description: What all pods of a run use, including later ones. A change
+                  of the spec starts a run with another `specHash`.
+                type: object
+                properties:
+                  specHash:
+                    type: string
+                  objects:
+                    type: array
+                    items:
+                      description: A Model or Dataset as it was when a run started.
+                        Credentials in the URL are left out.
+                      type: object
+                      properties:
+                        kind:
+                          type: string
+                        name:
+                          type: string
+                        url:
+                          type: string
+                        format:
+                          type: string
+                        credentialName:
+                          type: string
+                        nodeName:
+                          type: string
+                        commit:
+                          type: string
+                          pattern: ^[0-9a-f]{40}$
+                      required:
+                      - kind
+                      - name
+                      - url
+                required:
+                - specHash
+                - objects
               conditions:
                 type: array
                 items:

@@ -28,7 +28,7 @@ _OPEN = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
 MAX_INT32 = 2**31 - 1  # the API server does not enforce `format: int32`
 
 Name: TypeAlias = Annotated[str, Meta(min_length=1, max_length=253)]
-Url: TypeAlias = Annotated[str, Meta(min_length=1, description="A path on the node, or an s3, http or https URL.")]
+Url: TypeAlias = Annotated[str, Meta(min_length=1, description="A path on the node, or an s3, http, https or hf URL.")]
 Format: TypeAlias = Annotated[str, Meta(min_length=1)]
 Time: TypeAlias = Annotated[str, Meta(extra_json_schema={"format": "date-time"})]
 Count: TypeAlias = Annotated[int, Meta(ge=0, le=MAX_INT32, extra_json_schema={"format": "int32"})]

@@ -77,6 +77,34 @@ class JobWorker(Worker, frozen=True, kw_only=True):
     suspend: bool | None = None
 
 
+class DownloadedModel(Base, frozen=True, kw_only=True):
+    """The commit of a model on a hub that pods of a worker have. With `hubUnreachable`, a newer one may exist."""
+
+    worker: str
+    url: str
+    commit: str
+    hub_unreachable: bool | None = None
+
+
+class RunInput(Base, frozen=True, kw_only=True):
+    """A Model or Dataset as it was when a run started. Credentials in the URL are left out."""
+
+    kind: str
+    name: str
+    url: str
+    format: str | None = None
+    credential_name: str | None = None
+    node_name: str | None = None
+    commit: Annotated[str, Meta(pattern="^[0-9a-f]{40}$")] | None = None
+
+
+class RunInputs(Base, frozen=True, kw_only=True):
+    """What all pods of a run use, including later ones. A change of the spec starts a run with another `specHash`."""
+
+    spec_hash: str
+    objects: list[RunInput]
+
+
 class WorkloadStatus(Base, frozen=True, kw_only=True):
     """The part of the status that jobs and services have in common."""
 
@@ -86,6 +114,7 @@ class WorkloadStatus(Base, frozen=True, kw_only=True):
     reason: Annotated[str, Meta(description="Why it does not run, in one word.")] | None = None
     message: Annotated[str, Meta(description="Why it does not run, and what to do.")] | None = None
     observed_generation: Int64 | None = None
+    models: list[DownloadedModel] | None = None
 
 
 class ServiceCondition(Condition, frozen=True, kw_only=True):
@@ -104,6 +133,7 @@ class CompletionStatus(WorkloadStatus, frozen=True, kw_only=True):
     phase: Phase | None = None
     succeeded: Count | None = None
     completion_time: Time | None = None
+    inputs: RunInputs | None = None
 
 
 class JobCondition(Condition, frozen=True, kw_only=True):

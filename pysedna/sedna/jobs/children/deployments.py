@@ -15,6 +15,7 @@ from informers import Object
 from pysedna.controller import readiness
 from pysedna.sedna.api import HorizontalPodAutoscaling
 from pysedna.sedna.jobs.children import labels, names, problems
+from pysedna.sedna.jobs.children.hub_downloads import uses_node_cache
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.labels import spec_hash
 from pysedna.sedna.jobs.children.problems import Problem
@@ -50,6 +51,7 @@ def update(live: Object, desired: Mapping[str, Any], kind: str) -> Mapping[str, 
     """
     wanted, count = desired["metadata"], desired["spec"].get("replicas", replicas(live))
     is_current = template_hash(live, kind) == wanted["labels"][labels.hash_label(kind)]
+    is_current = is_current and not _has_lost_its_cache(live, desired)
     if is_current and count == replicas(live):
         return live
     result: dict[str, Any] = live.to_dict()
@@ -65,6 +67,12 @@ def update(live: Object, desired: Mapping[str, Any], kind: str) -> Mapping[str, 
     if (spec.get("strategy") or {}).get("type") != strategy["type"]:
         spec["strategy"] = strategy
     return result
+
+
+def _has_lost_its_cache(live: Object, desired: Mapping[str, Any]) -> bool:
+    """Whether the pods are rejected, and a policy has begun to forbid the host path of the node's cache."""
+    had, has = (uses_node_cache(each["spec"]["template"]["spec"]) for each in (live, desired))
+    return had and not has and readiness(live).message.startswith("FailedCreate")
 
 
 def adopt(live: Object, job: Job[Any], *, spec_hash: str, recreate: bool) -> dict[str, Any]:
@@ -106,6 +114,12 @@ def replicas(live: Object) -> int:
     """The number of replicas in the spec."""
     wanted = (live.get("spec") or {}).get("replicas")
     return 1 if wanted is None else int(wanted)
+
+
+def max_unavailable(live: Object, replicas: int) -> int:
+    """Return how many of these replicas a rolling update stops before any new pod is available."""
+    limit = ((live["spec"].get("strategy") or {}).get("rollingUpdate") or {}).get("maxUnavailable", "25%")
+    return replicas * int(limit.removesuffix("%")) // 100 if isinstance(limit, str) else int(limit)
 
 
 def is_available(live: Object) -> bool:

@@ -1,7 +1,7 @@
-"""The init containers that run `pysedna.sedna.hub` for `hf://` URLs, and what their exit codes say.
+"""The init containers that run `pysedna.sedna.hub` for `hf://` URLs, and what their statuses say.
 
-Each model has its own container, which alone gets the token. The cache is a directory of the node, one per namespace.
-It lies in a system directory, so a template cannot name the cache of another namespace.
+Each model has its own container, which alone gets the token and mounts the cache. The cache is a directory of the node,
+one per namespace. It lies in a system directory, so a template cannot name the cache of another namespace.
 """
 
 from __future__ import annotations
@@ -12,63 +12,99 @@ from dataclasses import dataclass
 from typing import Any
 
 from informers import Object
-from pysedna.sedna.hub import TOKEN, Failure
-from pysedna.sedna.jobs.children.environment import merge_variables, secret_variable
-from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, MODEL_NOT_FOUND, TOKEN_REFUSED, Problem
+from pysedna.sedna.hub import TOKEN, Failure, Report
+from pysedna.sedna.jobs.children.environment import literal, merge_variables, secret_variable
+from pysedna.sedna.jobs.children.problems import (
+    DOWNLOAD_FAILED,
+    MODEL_INVALID,
+    MODEL_NOT_FOUND,
+    NO_SPACE,
+    TOKEN_REJECTED,
+    Problem,
+)
 
 HUB_IMAGE = "pysedna-hub:0.1.0"
 NODE_CACHES = "/var/lib/pysedna/hub"
 CACHE_MOUNT = {"name": "sedna-hub-cache", "mountPath": "/hub-cache"}
-_CONTAINER = "hub-download-"
-# HF_HUB_OFFLINE is meant for the worker, which has its model already.
-_SETTINGS = re.compile(r"HF_ENDPOINT|HF_HUB_(?!OFFLINE)\w+|HF_XET_\w+|SSL_CERT_(FILE|DIR)|(?i:(https?|no)_proxy)")
-_FAILURES = {
-    Failure.NOT_FOUND: (MODEL_NOT_FOUND, "the hub has no such model or revision, or it is private and needs a token"),
-    Failure.REFUSED: (TOKEN_REFUSED, f"the hub refuses access; check {TOKEN} in the Secret that credentialName names"),
-    Failure.INCOMPLETE: (DOWNLOAD_FAILED, "the download has failed, and the node has no copy; see the container's log"),
+CONTAINER_PREFIX = "hub-download-"
+_SETTINGS = re.compile(r"HF_ENDPOINT|SSL_CERT_(FILE|DIR)|(?i:(https?|no)_proxy)")
+FAILURES: Mapping[int, Problem] = {
+    Failure.NOT_FOUND: Problem(
+        MODEL_NOT_FOUND, "the hub has no such model or revision, or the model is private and needs a token"
+    ),
+    Failure.REJECTED: Problem(
+        TOKEN_REJECTED, f"the hub denies access; check {TOKEN} in the Secret that credentialName names"
+    ),
+    Failure.INCOMPLETE: Problem(DOWNLOAD_FAILED, "the files have not arrived; see the container's log"),
+    Failure.NO_FILES: Problem(
+        MODEL_INVALID, "no file matches the URL or the format of the Model; the container's log lists the files"
+    ),
+    Failure.AMBIGUOUS: Problem(
+        MODEL_INVALID, "the weights exist in several precisions; add one of the files in the container's log to the URL"
+    ),
+    Failure.NO_SPACE: Problem(NO_SPACE, "the disk of the node is too full; see the container's log"),
 }
+"""What each exit code of the container means."""
 
 
 @dataclass(frozen=True, slots=True)
 class HubDownloads:
-    """The image that downloads, and the namespace whose cache it uses. Without one, the cache ends with the pod."""
+    """The image that downloads, and the namespace whose cache it uses. Without a namespace, no cache is shared."""
 
     image: str = HUB_IMAGE
     namespace: str | None = None
 
-    def volume(self) -> dict[str, Any]:
-        """The volume of the cache."""
-        on_node = {"hostPath": {"path": f"{NODE_CACHES}/{self.namespace}", "type": "DirectoryOrCreate"}}
-        return {"name": CACHE_MOUNT["name"], **(on_node if self.namespace else {"emptyDir": {}})}
+    def volumes(self) -> list[dict[str, Any]]:
+        """Return the volume of the node's cache, if there is one."""
+        source = {"path": f"{NODE_CACHES}/{self.namespace}", "type": "DirectoryOrCreate"}
+        return [{"name": CACHE_MOUNT["name"], "hostPath": source}] if self.namespace else []
 
-    def container(self, index: int, url: str, path: str, secret: str | None) -> dict[str, Any]:
-        """What distinguishes the init container that provides a model at `path` from other downloads."""
+    def container(self, index: int, url: str, format: str, directory: str, secret: str | None) -> dict[str, Any]:
+        """Return the init container that puts a model into `directory`, without what all downloads have in common."""
+        name, root = f"{CONTAINER_PREFIX}{index}", "/" + directory.split("/")[1]
+        cache, report = CACHE_MOUNT["mountPath"] if self.namespace else f"{root}/.cache", f"{root}/.{name}"
         return {
-            "name": f"{_CONTAINER}{index}",
+            "name": name,
             "image": self.image,
             "command": ["python", "-m", "pysedna.sedna.hub"],
-            "args": [url, CACHE_MOUNT["mountPath"], path],
+            "args": [url, cache, directory, f"--format={literal(format)}", "--report", report],
             **({"env": [secret_variable(TOKEN, secret=secret, key=TOKEN)]} if secret else {}),
-            "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
+            "securityContext": {"capabilities": {"drop": ["ALL"]}},
+            "terminationMessagePath": report,
+            "volumeMounts": [CACHE_MOUNT] if self.namespace else [],
         }
 
 
-def with_hub_settings(init: dict[str, Any], containers: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
-    """An init container; if it downloads from a hub, with the variables of `containers` that say how to reach it."""
+def is_hub_download(container: Mapping[str, Any]) -> bool:
+    """Whether a container, or the status of a container, is one of ours that downloads from a hub."""
+    return str(container.get("name")).startswith(CONTAINER_PREFIX)
+
+
+def uses_node_cache(pod_spec: Mapping[str, Any]) -> bool:
+    """Whether a pod mounts the cache of its node."""
+    return any(volume.get("name") == CACHE_MOUNT["name"] for volume in pod_spec.get("volumes") or ())
+
+
+def with_hub_settings(download: dict[str, Any], containers: Sequence[Mapping[str, Any]], worker: str) -> dict[str, Any]:
+    """Return a hub's init container with the variables of the worker's `containers` that say how to reach the hub.
+
+    :param worker: the same for all pods of the worker. The cache keeps the latest revision for each worker.
+    """
     given = {variable.get("name"): variable for container in containers for variable in container.get("env") or ()}
     settings = [variable for name, variable in given.items() if _SETTINGS.fullmatch(str(name))]
-    if not settings or not init["name"].startswith(_CONTAINER):
-        return init
-    return {**init, "env": merge_variables(settings, init.get("env", ()))}
+    env = merge_variables(settings, download.get("env", ()))
+    args = [*download["args"], f"--worker={worker}/{download['name']}"]
+    return {**download, "args": args, **({"env": env} if env else {})}
 
 
-def download_problem(pod: Object) -> Problem | None:
-    """Why a pod does not get its model from the hub; None unless the last attempt has failed."""
-    arguments = {init.get("name"): init.get("args") for init in (pod.get("spec") or {}).get("initContainers") or ()}
-    for status in (pod.get("status") or {}).get("initContainerStatuses") or ():
-        name = str(status.get("name"))
-        ended = (status.get("state") or {}).get("terminated") or (status.get("lastState") or {}).get("terminated") or {}
-        if name.startswith(_CONTAINER) and arguments.get(name) and ended.get("exitCode") in _FAILURES:
-            reason, detail = _FAILURES[ended["exitCode"]]
-            return Problem(reason, f"pod {pod.name}: init container {name} cannot get {arguments[name][0]}: {detail}")
-    return None
+def downloaded_commits(pod: Object) -> dict[str, Report]:
+    """Return for each `hf://` URL that a pod has downloaded which commit the pod has got."""
+    containers = (pod.get("spec") or {}).get("initContainers") or ()
+    urls = {container.get("name"): container["args"][0] for container in containers if container.get("args")}
+    return {
+        urls[status["name"]]: report
+        for status in (pod.get("status") or {}).get("initContainerStatuses") or ()
+        if is_hub_download(status) and status["name"] in urls
+        if (ended := (status.get("state") or {}).get("terminated")) and not ended.get("exitCode")
+        if (report := Report.parse(str(ended.get("message"))))
+    }

@@ -11,7 +11,7 @@ import enum
 
 from informers import Object
 from informers.objects import container_statuses, disruption_of, find_problem
-from pysedna.sedna.jobs.children.hub_downloads import download_problem
+from pysedna.sedna.jobs.children.downloads import download_problem
 from pysedna.sedna.jobs.children.problems import Problem
 
 # Reasons of the condition DisruptionTarget with which the control plane announces that it deletes a pod.
@@ -62,8 +62,10 @@ def may_run(pod: Object) -> bool:
 
 def pod_problem(pod: Object) -> Problem | None:
     """What keeps an active pod from running; None if nothing is known to."""
-    found = find_problem(pod) if is_active(pod) else None
-    return None if found is None else download_problem(pod) or Problem(*found)
+    if not is_active(pod):
+        return None
+    found = find_problem(pod)
+    return download_problem(pod) or (None if found is None else Problem(*found))
 
 
 def pending_message(pod: Object) -> str:

@@ -11,8 +11,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from pysedna.sedna.jobs.children import labels
+from pysedna.sedna.jobs.children.downloads import for_worker
 from pysedna.sedna.jobs.children.environment import Variable, merge_variables
-from pysedna.sedna.jobs.children.hub_downloads import with_hub_settings
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.storage import Storage
 
@@ -38,9 +38,17 @@ def with_defaults(
 
 
 def pod_template(
-    template: Mapping[str, Any], *, own_labels: Mapping[str, str], environment: Sequence[Variable], storage: Storage
+    template: Mapping[str, Any],
+    *,
+    own_labels: Mapping[str, str],
+    environment: Sequence[Variable],
+    storage: Storage,
+    cache_user: str = "",
 ) -> dict[str, Any]:
-    """The template of a worker's pods: `template` (see `with_defaults`) with labels, environment and storage added."""
+    """Return the template of a worker's pods: `template` (see `with_defaults`) with labels, environment and storage.
+
+    :param cache_user: under this name, the cache of a node keeps the worker's models.
+    """
     metadata = template.get("metadata") or {}
     kept = {name: metadata[name] for name in ("annotations", "finalizers") if metadata.get(name)}
     spec = dict(template["spec"])
@@ -48,7 +56,7 @@ def pod_template(
     if storage.volumes:
         spec["volumes"] = [*(spec.get("volumes") or ()), *storage.volumes]
     if storage.init_containers:
-        downloads = [with_hub_settings(init, spec["containers"]) for init in storage.init_containers]
+        downloads = [for_worker(init, spec, cache_user) for init in storage.init_containers]
         spec["initContainers"] = [*(spec.get("initContainers") or ()), *downloads]
     return {
         **template,

@@ -132,6 +132,8 @@ def _source(input_: Input, found: ResolvedReferences) -> StorageLocation | Probl
     if referenced is not None:
         url, secret = url or referenced.spec.url, secret or referenced.spec.credential_name
     source = StorageLocation(input_.variable, url, download=bool(input_.download), indirect=input_.download == "index")
+    if isinstance(referenced, Model):
+        source = replace(source, format=referenced.spec.format)
     if not secret or not (is_on_hub(url) or needs_credential(url, indirect=source.indirect)):
         return source
     if secret not in found.secrets:

@@ -16,15 +16,16 @@ import hashlib
 import posixpath
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 from urllib.parse import SplitResult, quote, urlsplit
 
 from informers.support import redact_url
 from pysedna.sedna import hub
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
+from pysedna.sedna.jobs.children.downloads import INITIALIZER
 from pysedna.sedna.jobs.children.environment import Variable, literal, secret_variable, variables
-from pysedna.sedna.jobs.children.hub_downloads import CACHE_MOUNT, HubDownloads
+from pysedna.sedna.jobs.children.hub_downloads import HubDownloads
 from pysedna.sedna.jobs.children.problems import (
     CREDENTIAL_CLASH,
     HOST_PATH_FORBIDDEN,
@@ -36,7 +37,6 @@ from pysedna.sedna.jobs.children.problems import (
 HOST_PREFIX = "/home/data"
 DOWNLOADS = "/downloads"
 DOWNLOAD_VOLUME = "sedna-storage-initializer"
-INITIALIZER = "storage-initializer"
 INITIALIZER_IMAGE = "kubeedge/sedna-storage-initializer:v0.3.0"
 INDIRECT_MARK = "@"
 ENDPOINT_ANNOTATION = "s3-endpoint"
@@ -66,7 +66,7 @@ class StorageLocation:
     """What a worker reads or writes: the URL, and the variable that tells the worker the location.
 
     `download`: fetch it before the worker starts. `indirect`: the URL is an index file whose entries are fetched too.
-    `token_secret`: the Secret with the token for an `hf` URL.
+    `token_secret` and `format` are for an `hf` URL: the Secret with the token, and the format of the weights.
     """
 
     variable: str
@@ -75,6 +75,7 @@ class StorageLocation:
     indirect: bool = False
     credential: Credential | None = None
     token_secret: str | None = None
+    format: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,13 +93,14 @@ class _Location:
     """The location of one source.
 
     `host_path`: what to mount, which may be a file unless `is_directory`. `fetch`: what to download, and where to.
+    `hub_directory`: where the files of a model from a hub are put.
     """
 
     path: str
     host_path: str = ""
     is_directory: bool = False
     fetch: tuple[str, str] | None = None
-    from_hub: bool = False
+    hub_directory: str = ""
 
 
 def credential(secret: str, annotations: Mapping[str, str]) -> Credential | Problem:
@@ -141,6 +143,8 @@ def storage(
         place = _locate(source, host_paths)
         if isinstance(place, Problem):
             return place
+        if place.hub_directory and any(other.hub_directory == place.hub_directory for _, other in places):
+            place = _numbered(place, len(places))  # two Models can name different files of the same revision
         places.append((source, place))
     inside = _credentials(source for source, place in places if place.fetch is None)
     if isinstance(inside, Problem):
@@ -170,19 +174,19 @@ def _assemble(
         environment += variables({"DATA_PATH_PREFIX": HOST_PREFIX})
     init_containers = []
     fetches = [place.fetch for _, place in places if place.fetch is not None]
-    from_hub = {place.path: source for source, place in places if place.from_hub}
+    from_hub = {place.hub_directory: source for source, place in places if place.hub_directory}
     if fetches or from_hub:
         volumes.insert(0, {"name": DOWNLOAD_VOLUME, "emptyDir": {}})
         mounts.insert(0, {"name": DOWNLOAD_VOLUME, "mountPath": DOWNLOADS, "readOnly": True})
     if fetches:
         initializer = _initializer(image, fetches, before)
-        init_containers.append(_downloader(initializer, [_host_mount(place) for place in initial.values()]))
+        initializer["volumeMounts"] = [_host_mount(place) for place in initial.values()]
+        init_containers.append(_downloader(initializer))
     if from_hub:
-        volumes.append(hub_downloads.volume())
-        mounts.append({**CACHE_MOUNT, "readOnly": True})
-    for index, (path, source) in enumerate(from_hub.items()):
-        container = hub_downloads.container(index, source.url, path, source.token_secret)
-        init_containers.append(_downloader(container, [CACHE_MOUNT]))
+        volumes += hub_downloads.volumes()
+    for index, (directory, source) in enumerate(from_hub.items()):
+        container = hub_downloads.container(index, source.url, source.format, directory, source.token_secret)
+        init_containers.append(_downloader(container))
     return Storage(volumes, mounts, [*environment, *inside], init_containers)
 
 
@@ -195,13 +199,12 @@ def _initializer(image: str, fetches: Sequence[tuple[str, str]], keys: Sequence[
     }
 
 
-def _downloader(container: Mapping[str, Any], mounts: Sequence[dict[str, Any]]) -> dict[str, Any]:
+def _downloader(container: Mapping[str, Any]) -> dict[str, Any]:
     return {
         **container,
         "imagePullPolicy": "IfNotPresent",
-        "resources": {"limits": {"cpu": "1", "memory": "1Gi"}},
         "terminationMessagePolicy": "FallbackToLogsOnError",
-        "volumeMounts": [{"name": DOWNLOAD_VOLUME, "mountPath": DOWNLOADS}, *mounts],
+        "volumeMounts": [{"name": DOWNLOAD_VOLUME, "mountPath": DOWNLOADS}, *container["volumeMounts"]],
     }
 
 
@@ -228,11 +231,16 @@ def _locate(source: StorageLocation, host_paths: HostPaths) -> _Location | Probl
 
 def _locate_on_hub(source: StorageLocation) -> _Location | Problem:
     if (model := hub.parse(source.url)) is None:
-        return _invalid(source, "expected hf://ORGANIZATION/NAME or hf://ORGANIZATION/NAME:REVISION")
+        return _invalid(source, f"expected {hub.URL_SYNTAX}")
     if not source.download:
         return _Location(source.url)
-    repository, revision = model
-    return _Location(f"{DOWNLOADS}/hf/{repository}/{quote(revision, safe='')}", from_hub=True)
+    directory = f"{DOWNLOADS}/hf/{model.repository}/{quote(model.revision, safe='')}"
+    return _Location(posixpath.join(directory, model.path).rstrip("/"), hub_directory=directory)
+
+
+def _numbered(place: _Location, number: int) -> _Location:
+    directory = f"{place.hub_directory}+{number}"
+    return replace(place, path=directory + place.path.removeprefix(place.hub_directory), hub_directory=directory)
 
 
 def _locate_on_host(source: StorageLocation, host_paths: HostPaths) -> _Location | Problem:

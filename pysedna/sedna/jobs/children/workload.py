@@ -158,6 +158,11 @@ def manifests(
     return children, problems
 
 
+def cache_user(job: Job[Any], worker: Worker) -> str:
+    """Return the name under which the cache of a node keeps the models of a worker. It outlasts edits of the job."""
+    return f"{job.kind}/{job.name}/{worker.type}"
+
+
 def _own_labels(job: Job[Any], workload: Workload) -> dict[str, str]:
     worker, is_pod = workload.worker, workload.kind == POD
     return {
@@ -170,7 +175,11 @@ def _own_labels(job: Job[Any], workload: Workload) -> dict[str, str]:
 def _manifest(job: Job[Any], workload: Workload, storage: Storage) -> dict[str, Any]:
     worker, own_labels = workload.worker, _own_labels(job, workload)
     template = pod_template(
-        workload.template, own_labels=own_labels, environment=variables(worker.environment), storage=storage
+        workload.template,
+        own_labels=own_labels,
+        environment=variables(worker.environment),
+        storage=storage,
+        cache_user=cache_user(job, worker),
     )
     if workload.kind == POD:
         return bare_pod(job, workload.name, template)

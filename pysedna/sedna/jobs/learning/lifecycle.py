@@ -36,7 +36,7 @@ from pysedna.sedna.jobs.children.pod_state import (
 from pysedna.sedna.jobs.children.problems import AWAY_FROM_DATASET, Problem, combine
 from pysedna.sedna.jobs.children.references import ResolvedReferences, check_exist
 from pysedna.sedna.jobs.children.worker import Worker, inputs_of
-from pysedna.sedna.jobs.children.workload import Workload, manifests
+from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.learning import history
 from pysedna.sedna.jobs.learning.checks import check_references, check_results, check_upload
 from pysedna.sedna.jobs.learning.rounds import RoundInputs, is_based_on, seconds_left, step
@@ -76,7 +76,7 @@ class LearnsInRounds(Lifecycle):
             if workload.worker.type == INFERENCE or (workload is current and type in stages.AT_WORK)
         ]
         soon = [current] if current is not None and type == stages.READY else []
-        wanted, problems = manifests(job, [*due, *soon], found)
+        wanted, problems = snapshot.manifests([*due, *soon])
         pods = observed.of(POD)
         failed, pause = _failed_inference(due, observed, snapshot.now)
         named = _pods(snapshot, due, wanted[POD], [*failed, *_past_workers(job, workloads, due, observed)])

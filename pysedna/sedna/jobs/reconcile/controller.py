@@ -13,7 +13,7 @@ from dataclasses import replace
 from typing import Any, Generic, NamedTuple, TypeVar
 from weakref import WeakKeyDictionary
 
-from informers import ConflictError, Event, GroupVersionKind, InformersError, NotFoundError, Object, ObjectKey
+from informers import ApiError, ConflictError, Event, GroupVersionKind, InformersError, NotFoundError, Object, ObjectKey
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
 from informers.objects import unix_time
 from informers.support import checked
@@ -25,6 +25,7 @@ from pysedna.sedna.edge.claims import NullSink
 from pysedna.sedna.edge.objects import edge_object
 from pysedna.sedna.jobs.children import labels, problems
 from pysedna.sedna.jobs.children.checks import check_access
+from pysedna.sedna.jobs.children.download_pods import is_download_pod
 from pysedna.sedna.jobs.children.hub_downloads import HubDownloads
 from pysedna.sedna.jobs.children.job import Job, read_job
 from pysedna.sedna.jobs.children.pod_state import may_run
@@ -32,7 +33,7 @@ from pysedna.sedna.jobs.children.problems import Problem, combine
 from pysedna.sedna.jobs.children.references import resolve
 from pysedna.sedna.jobs.children.worker import Worker, inputs_of
 from pysedna.sedna.jobs.children.workload import check, child_names, workloads_of
-from pysedna.sedna.jobs.reconcile import batching, naming
+from pysedna.sedna.jobs.reconcile import batching, naming, rollouts
 from pysedna.sedna.jobs.reconcile.conditions import StatusChange, problem_fields, update_status
 from pysedna.sedna.jobs.reconcile.inputs import with_inputs
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
@@ -137,7 +138,7 @@ class JobReconciler(Generic[S]):
             self._report_invalid(seen, job, now, context)
             return None
         stored = self._snapshot(job, now, context)
-        snapshot = take_over(stored)
+        snapshot = rollouts.with_rollout(_with_admitted_cache(take_over(stored), context))
         self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in edge_nodes(snapshot)})
 
         plan = self._lifecycle.plan(snapshot)
@@ -147,7 +148,8 @@ class JobReconciler(Generic[S]):
         new = naming.new(named, stored.observed)
         if new or plan.is_expired or plan.model_status or naming.changes(named, stored.observed, job):
             self._confirm(stored, context, starts_workers=any(kind in (POD, DEPLOYMENT) for kind, _ in new))
-        children = context.apply_children([child for each in named.values() for child in each.values()], check=False)
+        desired = [child for each in (*named.values(), snapshot.rollout.download_pods) for child in each.values()]
+        children = context.apply_children(desired, check=False)
         earlier, failure = self._failed.get(seen.key), self._write_others(job, plan, context)
 
         absent = [(kind, name) for kind, name in new if children.get(kind, name) is None]
@@ -159,7 +161,7 @@ class JobReconciler(Generic[S]):
         if failure is not None and failure is not earlier:
             raise failure.write.error.with_traceback(None)  # for the log and the metrics
         retry = max(0.0, failure.due - self._clock.now()) if failure else None
-        waits = [wait for wait in (plan.requeue_after, retry) if wait is not None]
+        waits = [wait for wait in (plan.requeue_after, snapshot.rollout.requeue_after, retry) if wait is not None]
         return Result(requeue_after=min(waits)) if waits else None
 
     def while_paused(self, obj: dict[str, Any], context: Context) -> None:
@@ -216,11 +218,15 @@ class JobReconciler(Generic[S]):
         }
         known, seconds = self._ended.get(key, {}), unix_time(now, 0.0)
         self._ended[key] = {pod.uid: known.get(pod.uid, seconds) for pod in owned[POD].values() if not may_run(pod)}
+        downloads = {name: pod for name, pod in owned[POD].items() if is_download_pod(pod, job.kind)}
+        owned[POD] = {name: pod for name, pod in owned[POD].items() if name not in downloads}
+        of_workers = [pod for pod in pods if not is_download_pod(pod, job.kind)]
         return Observed(
             owned,
             taken,
-            pods=[pod for pod in pods if is_for(pod, job)],
-            earlier=[pod for pod in pods if not is_for(pod, job) and may_run(pod)],
+            download_pods=downloads,
+            pods=[pod for pod in of_workers if is_for(pod, job)],
+            earlier=[pod for pod in of_workers if not is_for(pod, job) and may_run(pod)],
             known=frozenset(pod.uid for pod in pods),
             ended=self._ended[key],
         )
@@ -290,6 +296,23 @@ class JobReconciler(Generic[S]):
             self._recorder.event(
                 seen, "Normal", "SuccessfulCreate", f"Created {', '.join(names[:_NAMES_PER_EVENT])}{more}"
             )
+
+
+def _with_admitted_cache(snapshot: JobSnapshot, context: Context) -> JobSnapshot:
+    """Return the snapshot without the node's cache if mounting the cache changes the API server's answer to a pod."""
+
+    def rejection(pod: Mapping[str, Any]) -> str | None:
+        try:
+            context.client.resource(POD).create(pod, dry_run=True)
+        except ApiError as error:
+            return error.message
+        return None
+
+    if (probes := rollouts.cache_probes(snapshot)) is None:
+        return snapshot
+    with_cache, without_cache = probes
+    answer = rejection(with_cache)
+    return snapshot if answer is None or answer == rejection(without_cache) else rollouts.without_node_cache(snapshot)
 
 
 def _write_problem(children: Children, absent: Sequence[tuple[GroupVersionKind, str]], job: Job[Any]) -> Problem | None:

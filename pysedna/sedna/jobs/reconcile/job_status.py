@@ -48,7 +48,7 @@ from pysedna.sedna.jobs.reconcile.conditions import (
     report,
     set_condition,
 )
-from pysedna.sedna.jobs.reconcile.inputs import away_from_dataset
+from pysedna.sedna.jobs.reconcile.inputs import away_from_dataset, downloaded_models
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 from workqueue.rate_limiters import exponential_delay
 
@@ -194,6 +194,19 @@ def status(snapshot: JobSnapshot, types: ConditionTypes) -> StatusChange:
     if types.is_finished(job.conditions):
         return _final_status(job, snapshot.observed, types, now)
     progress = Progress(snapshot)
+    change = _status_of_run(snapshot, progress, types)
+    return replace(change, fields={**change.fields, **_input_fields(snapshot, progress)})
+
+
+def _input_fields(snapshot: JobSnapshot, progress: Progress) -> dict[str, Any]:
+    """Return the fields that say what the run uses. They are left as they are while no worker has a pod."""
+    has_pods = len(progress.missing) < len(progress.workloads) or (snapshot.problem is None and progress.starting)
+    fields = {"inputs": snapshot.run_inputs, "models": downloaded_models(progress.pods.values(), snapshot.job.kind)}
+    return fields if has_pods else {}
+
+
+def _status_of_run(snapshot: JobSnapshot, progress: Progress, types: ConditionTypes) -> StatusChange:
+    job, now = snapshot.job, snapshot.now
     if progress.complete:
         return _success_status(job, progress, types, now)
     if progress.failure is not None:

@@ -14,7 +14,7 @@ from pysedna.sedna.jobs.children import deployments
 from pysedna.sedna.jobs.children.job import Job, limits_of
 from pysedna.sedna.jobs.children.pod_state import is_active
 from pysedna.sedna.jobs.children.problems import Problem, combine, no_autoscaling
-from pysedna.sedna.jobs.children.workload import Children, Workload, manifests
+from pysedna.sedna.jobs.children.workload import Children, Workload
 from pysedna.sedna.jobs.reconcile import job_status, naming, service_status
 from pysedna.sedna.jobs.reconcile.conditions import (
     FAILED,
@@ -118,7 +118,7 @@ class RunsToCompletion(Lifecycle):
         progress = job_status.Progress(snapshot)
         if progress.failure or progress.complete:
             return Plan()
-        wanted, problems = manifests(job, progress.workloads, snapshot.references)
+        wanted, problems = snapshot.manifests(progress.workloads)
         problem = snapshot.problem or combine(list(problems.values()))
         if problem is not None:
             return Plan(problem=problem if progress.missing else None, requeue_after=progress.left)
@@ -164,17 +164,19 @@ class KeepsRunning(Lifecycle):
         job, workloads, observed = snapshot.job, snapshot.workloads, snapshot.observed
         if snapshot.problem is not None:
             return Plan(problem=snapshot.problem)
-        wanted, problems = manifests(job, workloads, snapshot.references)
+        wanted, problems = snapshot.manifests(workloads)
         waiting = [
             Problem(problem.reason, f"{workload.worker.type} worker: {problem.message}")
             for workload in workloads
-            if (problem := problems.get(workload.name)) is not None and not _is_current(workload, observed, job)
+            if (problem := problems.get(workload.name)) is not None
+            if workload.name in snapshot.rollout.held or not _is_current(workload, observed, job)
         ]
         old = [pod for manifest in wanted[DEPLOYMENT].values() for pod in old_pods(manifest, observed, job)]
         unserved = no_autoscaling(() if AUTOSCALER in observed.owned else wanted[AUTOSCALER])
         problem = combine([*waiting, *old_workers(old), *names_taken(wanted, observed, job), unserved])
         named = naming.deployments_of(wanted[DEPLOYMENT], {workload.name for workload in workloads}, observed, job)
-        adopted = naming.pods(wanted[POD], observed.of(POD), observed, job)
+        kept = {name: pod for name, pod in observed.of(POD).items() if name in problems}
+        adopted = {**kept, **naming.pods(wanted[POD], observed.of(POD), observed, job)}
         return Plan({**wanted, DEPLOYMENT: named, POD: adopted}, problem)
 
     def status(self, snapshot: JobSnapshot) -> StatusChange:

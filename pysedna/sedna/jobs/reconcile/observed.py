@@ -16,7 +16,7 @@ from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import lingering_message, node_name
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.references import ResolvedReferences
-from pysedna.sedna.jobs.children.workload import Workload
+from pysedna.sedna.jobs.children.workload import Children, Workload, manifests
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,6 +26,7 @@ class Observed:
     - `owned`: its children by kind and name. It lacks the kinds that the cluster does not serve
     - `taken`: objects of other owners under names that the job needs
     - `pods`: the pods that were made for the job, also those that have lost their owner
+    - `download_pods`: its pods that only download, by name. They are in neither `owned` nor `pods`
     - `earlier`: pods that may still run for an earlier job of the same name
     - `known`: the uids of all pods whose labels name the job
     - `ended`: by uid, the Unix time at which this manager first saw that a pod had ended. The times in the status of a
@@ -38,6 +39,7 @@ class Observed:
     earlier: Sequence[Object] = ()
     known: Set[str] = frozenset()
     ended: Mapping[str, float] = field(default_factory=dict)
+    download_pods: Mapping[str, Object] = field(default_factory=dict)
 
     def of(self, kind: GroupVersionKind) -> Mapping[str, Object]:
         """The job's children of one kind, by name."""
@@ -54,6 +56,20 @@ class Observed:
 
 
 @dataclass(frozen=True, slots=True)
+class Rollout:
+    """The replacements of workers that wait for downloads; see `rollouts`.
+
+    :param held: the names of the workloads that must stay as they are, each with the reason.
+    :param download_pods: the desired pods that download, by name.
+    :param requeue_after: seconds until such a pod that has failed is replaced.
+    """
+
+    held: Mapping[str, Problem] = field(default_factory=dict)
+    download_pods: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
+    requeue_after: float | None = None
+
+
+@dataclass(frozen=True, slots=True)
 class JobSnapshot:
     """All that a reconcile knows about a job.
 
@@ -64,6 +80,8 @@ class JobSnapshot:
     :param problem: what keeps workers from being created: a mistake in the spec or, once the plan is executed, whatever
         has stood in its way.
     :param outdated: names the Models and Datasets that were edited during the run. `references` has them as they were.
+    :param run_inputs: the value for `status.inputs` once the run has started; None if the job needs no such record.
+    :param rollout: the workers that are not replaced yet, because the model of a successor has not been downloaded.
     """
 
     job: Job[Any]
@@ -73,6 +91,17 @@ class JobSnapshot:
     now: str
     problem: Problem | None = None
     outdated: Problem | None = None
+    run_inputs: Mapping[str, Any] | None = None
+    rollout: Rollout = field(default_factory=Rollout)
+
+    def manifests(self, workloads: Sequence[Workload]) -> tuple[Children, dict[str, Problem]]:
+        """Return the children for these workloads, and by name why others cannot be created or replaced now."""
+        children, reasons = manifests(self.job, workloads, self.references)
+        held = [workload for workload in workloads if workload.name in self.rollout.held]
+        ready = {kind: dict(each) for kind, each in children.items()}
+        for workload in held:
+            del ready[workload.kind][workload.name]
+        return ready, reasons | {workload.name: self.rollout.held[workload.name] for workload in held}
 
 
 def is_for(child: Object, job: Job[Any]) -> bool:

@@ -18,6 +18,7 @@ from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import (
     PodState,
+    is_active,
     lingering_message,
     may_run,
     pending_message,
@@ -37,6 +38,7 @@ from pysedna.sedna.jobs.reconcile.conditions import (
     report,
     set_condition,
 )
+from pysedna.sedna.jobs.reconcile.inputs import downloaded_models
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 
 
@@ -53,7 +55,9 @@ class _State:
 def status(snapshot: JobSnapshot) -> StatusChange:
     """The status of a service."""
     job, observed, problem, now = snapshot.job, snapshot.observed, snapshot.problem, snapshot.now
-    states = [_state(job, workload, observed) for workload in snapshot.workloads]
+    states = [
+        _state(job, workload, observed, workload.name in snapshot.rollout.held) for workload in snapshot.workloads
+    ]
     blockers = [
         Problem(state.blocker.reason, f"{state.worker} worker: {state.blocker.message}")
         for state in states
@@ -63,6 +67,7 @@ def status(snapshot: JobSnapshot) -> StatusChange:
         "active": sum(1 for state in states if state.active),
         "failed": len(blockers),
         "observedGeneration": job.generation,
+        "models": downloaded_models(filter(is_active, observed.pods), job.kind),
     }
     if not job.status.get("startTime") and (observed.of(DEPLOYMENT) or problem is None):
         fields["startTime"] = now
@@ -75,7 +80,7 @@ def status(snapshot: JobSnapshot) -> StatusChange:
     return StatusChange(fields, conditions, events)
 
 
-def _state(job: Job[Any], workload: Workload, observed: Observed) -> _State:
+def _state(job: Job[Any], workload: Workload, observed: Observed, is_held: bool) -> _State:
     worker = workload.worker.type
     if workload.kind == POD:  # adopted from Sedna's manager
         return _state_of_pod(job, workload, observed.of(POD)[workload.name])
@@ -96,7 +101,8 @@ def _state(job: Job[Any], workload: Workload, observed: Observed) -> _State:
     if stuck is not None:
         blockers.append(stuck)
     active = digest == workload.spec_hash and deployments.is_available(found) and not blockers
-    return _State(worker, active, _waits(found, pods), combine(blockers))
+    serves = [f"the old {worker} worker still serves"] if is_held and deployments.is_available(found) else []
+    return _State(worker, active, [*serves, *_waits(found, pods)], combine(blockers))
 
 
 def _state_of_pod(job: Job[Any], workload: Workload, pod: Object) -> _State:

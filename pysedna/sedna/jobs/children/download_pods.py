@@ -1,0 +1,79 @@
+"""The pod that runs only the downloads of a worker. `reconcile.rollouts` says when it is needed. Pure.
+
+It reaches the store in the same way as the worker: with the worker's network, service account and labels. It has none
+of the worker's ports, devices or volumes, so it can run while the old worker still holds these.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from informers import Object
+from pysedna.sedna.api.common import GROUP
+from pysedna.sedna.jobs.children import labels
+from pysedna.sedna.jobs.children.downloads import for_worker, with_small_resources
+from pysedna.sedna.jobs.children.job import Job
+from pysedna.sedna.jobs.children.pod_state import PodState, pod_state
+from pysedna.sedna.jobs.children.storage import Storage
+from pysedna.sedna.jobs.children.workload import Workload, cache_user
+
+WORKER_TYPE = "model-download"
+_INHERITED = (
+    *("hostNetwork", "hostAliases", "dnsPolicy", "dnsConfig"),
+    *("serviceAccount", "serviceAccountName", "automountServiceAccountToken", "imagePullSecrets"),
+    *("securityContext", "hostUsers", "runtimeClassName", "os", "tolerations", "schedulerName"),
+)
+
+
+def download_pod(job: Job[Any], workload: Workload, storage: Storage, node: str) -> dict[str, Any]:
+    """Return the pod for a worker that has downloads. Without a `node`, it is scheduled where the worker could be."""
+    spec, user = workload.template["spec"], cache_user(job, workload.worker)
+    downloads = [with_small_resources(for_worker(each, spec, user)) for each in storage.init_containers]
+    mounted = {mount["name"] for download in downloads for mount in download["volumeMounts"]}
+    # A pod needs a container besides its init containers. Nothing depends on its result.
+    like = ("image", "imagePullPolicy", "securityContext", "resources")
+    last = {"name": "done", "command": ["true"], **{name: downloads[0][name] for name in like if name in downloads[0]}}
+    own_labels = {
+        **((workload.template.get("metadata") or {}).get("labels") or {}),
+        **labels.selector(job, WORKER_TYPE),
+    }
+    name = f"{workload.name}-download-{labels.spec_hash([workload.spec_hash, node])[:8]}"
+    return {
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": labels.metadata(job, name, own_labels),
+        "spec": {
+            **{field: spec[field] for field in _INHERITED if field in spec},
+            **({"nodeName": node} if node else node_constraints(spec)),
+            "restartPolicy": "OnFailure",
+            # The pod never becomes ready, so no Service that selects the labels of the template sends requests to it.
+            "readinessGates": [{"conditionType": f"{GROUP}/serves"}],
+            "initContainers": downloads,
+            "containers": [last],
+            "volumes": [volume for volume in storage.volumes if volume["name"] in mounted],
+        },
+    }
+
+
+def node_constraints(pod_spec: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the fields of a pod spec that restrict its node regardless of other pods."""
+    match pod_spec:
+        case {"affinity": {"nodeAffinity": affinity}} if affinity:
+            constraints = {"affinity": {"nodeAffinity": affinity}}
+        case _:
+            constraints = {}
+    return {**constraints, **({"nodeSelector": pod_spec["nodeSelector"]} if pod_spec.get("nodeSelector") else {})}
+
+
+def is_download_pod(pod: Object, kind: str) -> bool:
+    """Whether a pod of a job of this kind only downloads, and is not a worker."""
+    return pod.labels.get(labels.type_label(kind)) == WORKER_TYPE
+
+
+def has_downloaded(pod: Object) -> bool:
+    """Whether all downloads of a pod have succeeded."""
+    conditions = (pod.get("status") or {}).get("conditions") or ()
+    is_initialized = any((each.get("type"), each.get("status")) == ("Initialized", "True") for each in conditions)
+    state = pod_state(pod)
+    return state in (PodState.RUNNING, PodState.SUCCEEDED) or (state is PodState.WAITING and is_initialized)

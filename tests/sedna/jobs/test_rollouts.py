@@ -1,0 +1,248 @@
+"""An old worker keeps running until the model of its successor has been downloaded, and a run keeps its inputs."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from informers.errors import ForbiddenError
+from pysedna.sedna.jobs import feature_extraction, incremental_learning, joint_inference, video_analytics
+from pysedna.sedna.jobs.reconcile import rollouts
+from pysedna.testing import FakeRecorder
+from tests.sedna.jobs import make, world
+
+OLD, NEW = "hf://org/old", "hf://org/new"
+COMMIT = "c0" * 20
+SETUPS = [each.setup for each in (joint_inference, feature_extraction, incremental_learning, video_analytics)]
+EDGE = "job-deployment-edge"
+
+
+class Scene:
+    """One job, whose pods run at once. Pods that only download are left to the test."""
+
+    def __init__(self, kind: str, url: str = OLD, **spec: Any) -> None:
+        self.cluster, self.kind = world.Cluster(), (world.SEDNA, kind)
+        self.manager = world.HandManager(self.cluster, SETUPS, recorder=FakeRecorder())
+        for manifest in (make.model("model", url), make.model("little", url), make.dataset("samples", format="txt")):
+            self.cluster.create(manifest)
+        metadata = {"name": "job", "namespace": "ns"}
+        self.cluster.create(
+            {"apiVersion": world.SEDNA, "kind": kind, "metadata": metadata, "spec": make.spec_of(kind) | spec}
+        )
+        self.work()
+
+    def work(self) -> None:
+        for _ in range(6):
+            self.cluster.run_deployments()
+            for name, pod in self.pods().items():
+                if "deletionTimestamp" in pod["metadata"]:
+                    self.cluster.stop_pod(name)
+            self.manager.pull_all()
+            self.manager.clock.advance(1)
+            self.manager.run_due()
+        assert not self.manager.errors
+
+    def edit(self, model: str, **spec: Any) -> None:
+        self.cluster.patch(world.MODEL, model, {"spec": spec})
+        self.work()
+
+    def pods(self) -> dict[str, Any]:
+        return {pod["metadata"]["name"]: pod for pod in self.cluster.all(world.POD)}
+
+    def downloads(self) -> dict[str, Any]:
+        return {name: pod for name, pod in self.pods().items() if "-download-" in name}
+
+    def urls(self, prefix: str) -> set[str]:
+        """Return what the pods of a worker download."""
+        pods = [pod for name, pod in self.pods().items() if name.startswith(prefix) and name not in self.downloads()]
+        return {pod["spec"]["initContainers"][0]["args"][0] for pod in pods}
+
+    def set_status(self, pod: str, **status: Any) -> None:
+        self.cluster.patch(world.POD, pod, {"status": status}, subresource="status")
+        self.work()
+
+    def set_download(self, pod: str, **states: Any) -> None:
+        name = self.pods()[pod]["spec"]["initContainers"][0]["name"]
+        self.set_status(pod, initContainerStatuses=[{"name": name, **states}])
+
+    def lose_all_pods(self) -> None:
+        for name in self.pods():
+            self.cluster.stop_pod(name)
+        self.manager.restart()
+
+    def status(self) -> dict[str, Any]:
+        return dict((self.cluster.find(self.kind, "job") or {})["status"])
+
+
+def succeeded(message: str) -> dict[str, Any]:
+    return {"terminated": {"exitCode": 0, "message": message}}
+
+
+@pytest.mark.parametrize(
+    ("kind", "model", "worker", "spec", "old", "new"),
+    [
+        ("JointInferenceService", "little", EDGE, {}, OLD, NEW),
+        ("JointInferenceService", "little", EDGE, {}, "/models/m.pb", "https://host/new.pb"),
+        ("FeatureExtractionService", "model", "job-deployment-fe", {"replicas": 4}, OLD, NEW),
+        ("IncrementalLearningJob", "model", "job-inference-0", {}, "https://host/old.pb", "https://host/new.pb"),
+    ],
+)
+def test_a_worker_that_must_stop_first_is_replaced_after_the_download(
+    kind: str, model: str, worker: str, spec: Any, old: str, new: str
+) -> None:
+    scene = Scene(kind, old, **spec)
+    before = {pod["metadata"]["uid"] for pod in scene.pods().values()}
+    scene.edit(model, url=new)
+    (download,) = scene.downloads()
+    scene.manager.restart()
+    scene.work()
+    assert {pod["metadata"]["uid"] for name, pod in scene.pods().items() if name != download} == before
+    assert "the new model is being downloaded" in str(scene.status())
+    scene.set_status(download, phase="Succeeded")
+    assert (scene.urls(worker), scene.downloads()) == ({new}, {})
+
+
+def test_a_rolling_update_needs_no_download_ahead_unless_its_node_has_no_room() -> None:
+    scene = Scene("JointInferenceService")
+    (old,) = (pod for name, pod in scene.pods().items() if "cloud" in name)
+    scene.edit("model", url=NEW)
+    assert (scene.urls("job-deployment-cloud"), scene.downloads()) == ({NEW}, {})
+    (new,) = (name for name in scene.pods() if "cloud" in name)
+    scene.cluster.create({**old, "metadata": {"name": "old", "namespace": "ns", "labels": old["metadata"]["labels"]}})
+    scene.set_status(new, phase="Failed", reason="OutOfmemory")
+
+    def strategy() -> str:
+        return str((scene.cluster.find(world.DEPLOYMENT, "job-deployment-cloud") or {})["spec"]["strategy"]["type"])
+
+    assert strategy() == "RollingUpdate"
+    scene.set_status(*scene.downloads(), phase="Succeeded")
+    assert strategy() == "Recreate"
+
+
+@pytest.mark.parametrize(("url", "downloads"), [(OLD, 1), ("https://host/m.pb", 0)])
+def test_another_template_waits_only_for_a_download_that_the_node_keeps(url: str, downloads: int) -> None:
+    scene = Scene("JointInferenceService", url)
+    scene.cluster.patch(scene.kind, "job", {"spec": {"edgeWorker": {"hardExampleMining": {"name": "other"}}}})
+    scene.work()
+    assert len(scene.downloads()) == downloads
+
+
+def test_the_status_says_why_a_download_fails_also_during_its_retries_and_until_the_model_is_corrected() -> None:
+    scene = Scene("JointInferenceService")
+    scene.edit("little", url=NEW)
+    (download,), failed, statuses = scene.downloads(), {"terminated": {"exitCode": 10}}, []
+    for state in (failed, {"waiting": {"reason": "CrashLoopBackOff"}}, {"running": {}}):
+        scene.set_download(download, state=state, lastState=failed)
+        statuses.append(scene.status())
+    assert statuses[0] == statuses[1] == statuses[2]
+    assert statuses[0]["reason"] == "ModelNotFound"
+    assert "the new model cannot be downloaded" in statuses[0]["message"]
+    scene.lose_all_pods()
+    scene.work()
+    assert scene.urls(EDGE) == {OLD}, "a worker that is down does not let the bad Model through"
+    scene.edit("little", url=OLD)
+    assert (scene.downloads(), scene.status().get("reason")) == ({}, None)
+
+
+def test_a_download_pod_that_the_kubelet_has_ended_is_replaced(monkeypatch: pytest.MonkeyPatch) -> None:
+    scene = Scene("JointInferenceService")
+    scene.edit("little", url=NEW)
+    ((name, first),) = scene.downloads().items()
+    scene.set_status(name, phase="Failed", reason="Evicted")
+    assert "Evicted" in scene.status()["message"]
+    monkeypatch.setattr(rollouts, "RETRY_SECONDS", 0)
+    scene.manager.clock.advance(60)
+    scene.work()
+    assert scene.downloads()[name]["metadata"]["uid"] != first["metadata"]["uid"]
+    assert scene.urls(EDGE) == {OLD}
+
+
+def test_a_download_pod_fits_beside_the_old_worker() -> None:
+    resources = {"limits": {"cpu": "4", "memory": "64Mi", "nvidia.com/gpu": "1"}}
+    worker = make.container(ports=[{"containerPort": 80, "hostPort": 80}], resources=resources)
+    disk = {"name": "disk", "persistentVolumeClaim": {"claimName": "disk"}}
+    template = make.template(
+        containers=[worker], volumes=[disk], serviceAccountName="reader", nodeSelector={"gpu": "a"}
+    )
+    scene = Scene("FeatureExtractionService", template=template)
+    scene.cluster.bind(*scene.pods(), "gpu-1")
+    scene.edit("model", url=NEW)
+    (spec,) = (pod["spec"] for pod in scene.downloads().values())
+    assert (spec["nodeName"], spec["serviceAccountName"]) == ("gpu-1", "reader")
+    assert not any(word in str(spec) for word in ("hostPort", "nvidia", "claimName"))
+    small = {"requests": {"cpu": "100m", "memory": "64Mi"}, "limits": {"cpu": "1", "memory": "64Mi"}}
+    assert [container["resources"] for container in spec["initContainers"] + spec["containers"]] == [small] * 2
+
+
+def test_a_job_that_is_not_allowed_gets_no_download_pod() -> None:
+    scene = Scene("JointInferenceService")
+    edit = {"edgeWorker": {"template": {"spec": {"serviceAccountName": "pysedna-manager"}}}}
+    scene.cluster.patch(scene.kind, "job", {"spec": edit})
+    scene.work()
+    assert (scene.status()["reason"], scene.downloads()) == ("ServiceAccountForbidden", {})
+
+
+def test_a_deployment_gives_up_the_cache_when_a_policy_begins_to_reject_its_pods(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    def reject_host_paths(request: Any, timeout: Any) -> bytes:
+        if request.info.kind == "Pod" and b"hostPath" in (request.body or b""):
+            raise ForbiddenError("violates PodSecurity")
+        return call(request, timeout)
+
+    scene = Scene("FeatureExtractionService")
+    call = scene.manager.client.call
+    monkeypatch.setattr(scene.manager.client, "call", reject_host_paths)
+    monkeypatch.setattr(scene.cluster, "run_deployments", lambda: False)
+    failure = {"type": "ReplicaFailure", "status": "True", "reason": "FailedCreate", "message": "violates PodSecurity"}
+    status = {"conditions": [failure], "replicas": 0, "updatedReplicas": 0, "readyReplicas": 0, "availableReplicas": 0}
+    assert "hostPath" in str(scene.cluster.all(world.DEPLOYMENT))
+    scene.cluster.patch(world.DEPLOYMENT, "job-deployment-fe", {"status": status}, subresource="status")
+    scene.work()
+    assert "hostPath" not in str(scene.cluster.all(world.DEPLOYMENT))
+
+
+@pytest.mark.parametrize(
+    ("message", "expected"),
+    [
+        (f"commit {COMMIT}", [{"worker": "fe", "url": OLD, "commit": COMMIT}]),
+        (
+            f"commit {COMMIT} (the hub is unreachable)",
+            [{"worker": "fe", "url": OLD, "commit": COMMIT, "hubUnreachable": True}],
+        ),
+        (f"commit {COMMIT} and any other text", None),
+    ],
+)
+def test_the_status_shows_the_commit_that_a_worker_has(message: str, expected: object) -> None:
+    scene = Scene("FeatureExtractionService")
+    scene.set_download(*scene.pods(), state=succeeded(message))
+    assert scene.status().get("models") == expected
+
+
+def test_a_run_that_loses_all_its_pods_keeps_its_model_and_the_commit() -> None:
+    scene = Scene("VideoAnalyticsJob")
+    scene.set_download("job-videoanalytics-0", state=succeeded(f"commit {COMMIT}"))
+    scene.lose_all_pods()
+    scene.edit("model", url=NEW, format="onnx")
+    assert scene.urls("job") == {f"{OLD}:{COMMIT}"}
+    assert "--format=pb" in str(scene.pods())
+    assert "changed since the run started: Model model" in str(scene.status())
+    scene.cluster.patch(scene.kind, "job", {"spec": {"kafkaSupport": True}})
+    scene.work()
+    assert scene.urls("job") == {NEW}, "another spec is another run"
+
+
+def test_the_record_of_a_run_has_no_credentials_and_new_ones_reach_new_pods() -> None:
+    scene = Scene("VideoAnalyticsJob", "https://me:first@host/m.pb")
+    assert "host/m.pb" in str(scene.status()["inputs"])
+    assert "first" not in str(scene.status())
+    scene.lose_all_pods()
+    scene.edit("model", url="https://me:second@host/m.pb")
+    assert scene.urls("job") == {"https://me:second@host/m.pb"}
+
+
+def test_a_job_that_has_not_started_takes_the_corrected_model() -> None:
+    scene = Scene("VideoAnalyticsJob", "hf://no-name")
+    scene.edit("model", url=NEW)
+    assert scene.urls("job") == {NEW}
