@@ -75,6 +75,8 @@ def test_a_running_job_reports_its_counts_and_phase(phases: Any, phase: str, act
         "phase": phase,
         "startTime": NOW,
         "observedGeneration": 1,
+        "inputs": None,
+        "models": None,
     }
     assert not FEDERATED_LEARNING.lifecycle.phase(change.conditions)
 

@@ -259,7 +259,7 @@ def said(change: Any, type: str) -> tuple[Any, ...]:
 def test_a_service_runs_when_both_deployments_are_available() -> None:
     change = state(*everything(wanted(), status=AVAILABLE)[:2])
     why = {"reason": None, "message": None}
-    assert change.fields == {"active": 2, "failed": 0, "observedGeneration": 1, "startTime": NOW, **why}
+    assert change.fields == {"active": 2, "failed": 0, "observedGeneration": 1, "startTime": NOW, "models": None, **why}
     assert said(change, "Running") == ("True", "WorkersAvailable", "all workers are available")
     assert said(change, "Failed") == (None, None, None)
 

@@ -1,14 +1,9 @@
-"""Models from a hub: the download with the real client, the pods that run it, and the status of their job."""
+"""The init containers that download: what they may ask for, and what the status of their job says about them."""
 
 from __future__ import annotations
 
 import base64
-import os
-import subprocess
-import sys
-import threading
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -16,20 +11,20 @@ import pytest
 
 from informers import Object
 from pysedna.controller import Manager
-from pysedna.sedna import hub as program
+from pysedna.sedna.api import crds
 from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.edge.credentials import credential_of
 from pysedna.sedna.edge.locations import DEFAULT_HOST_PATHS, HostPaths
-from pysedna.sedna.hub import Failure
 from pysedna.sedna.jobs import JobOptions, video_analytics
 from pysedna.sedna.jobs.children.pod_state import pod_problem
 from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.storage import StorageLocation, storage
 from pysedna.testing import FakeClient
 from pysedna.testing.cluster import LocalCluster, ProcessOptions
-from tests.sedna.fake_hub import FakeHub, running_hub
+from tests.sedna.fake_hub import WEIGHTS, FakeHub, running_hub
 from tests.sedna.jobs import make
 from tests.sedna.jobs.world import DEFINITIONS
+from tests.support.cluster import Cluster
 from tests.support.managers import RunningManager
 from tests.support.waiting import eventually
 
@@ -38,109 +33,24 @@ TOKEN = "hf_s3cret"
 
 
 @pytest.fixture
-def hub(monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeHub]:
-    from huggingface_hub import close_session, constants
-
+def hub() -> Iterator[FakeHub]:
     with running_hub() as running:
-        # The client derives these from HF_ENDPOINT when it is imported.
-        template = constants.HUGGINGFACE_CO_URL_TEMPLATE.replace(constants.ENDPOINT, running.url)
-        monkeypatch.setattr(constants, "HUGGINGFACE_CO_URL_TEMPLATE", template)
-        monkeypatch.setattr(constants, "ENDPOINT", running.url)
-        monkeypatch.setattr("tqdm.tqdm.monitor_interval", 0)  # its thread would outlive the test
-        monkeypatch.delenv("HF_TOKEN", raising=False)
         yield running
-        close_session()
-
-
-def start(folder: Path, url: str = URL, pod: str = "pod") -> bytes | int:
-    """The weights that a pod gets, or the exit code of its download."""
-    return program.main(url, str(folder), str(folder / pod)) or (folder / pod / "weights").read_bytes()
-
-
-def test_a_revision_is_downloaded_once_and_used_while_the_hub_is_unreachable(hub: FakeHub, tmp_path: Path) -> None:
-    assert start(tmp_path, pod="first") == start(tmp_path, pod="second") == b"one"
-    assert sorted(hub.downloads) == ["config.json", "weights"]
-    hub.push(b"two", "v2")
-    hub.stop()
-    assert start(tmp_path, pod="third") == b"one"
-    assert start(tmp_path, f"{URL}:v2") == Failure.INCOMPLETE
-
-
-def test_a_new_pod_follows_a_branch_and_running_pods_keep_their_files(hub: FakeHub, tmp_path: Path) -> None:
-    first = hub.revisions["main"]
-    start(tmp_path, pod="old")
-    hub.push(b"two")
-    hub.push(b"three", "refs/pr/1")
-    assert [start(tmp_path, URL + end) for end in ("", ":refs/pr/1", f":{first}")] == [b"two", b"three", b"one"]
-    assert (tmp_path / "old/weights").read_bytes() == b"one"
-    assert hub.downloads.count("config.json") == 1
-
-
-def test_certificates_that_only_the_worker_has_are_ignored(
-    hub: FakeHub, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "missing.pem"))
-    assert start(tmp_path) == b"one"
-
-
-def test_pods_that_start_together_share_one_download(hub: FakeHub, tmp_path: Path) -> None:
-    with ThreadPoolExecutor() as pool:
-        assert list(pool.map(lambda pod: start(tmp_path, pod=pod), "abc")) == [b"one"] * 3
-    assert sorted(hub.downloads) == ["config.json", "weights"]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(("is_reachable", "expected"), [(True, b"two"), (False, b"one")])
-def test_a_killed_download_is_never_used(hub: FakeHub, tmp_path: Path, is_reachable: bool, expected: bytes) -> None:
-    start(tmp_path)
-    hub.push(b"two")
-    asked, killed = threading.Event(), threading.Event()
-    hub.before_file = lambda name: (asked.set(), killed.wait())
-    command = [sys.executable, "-m", program.__name__, URL, str(tmp_path), str(tmp_path / "killed")]
-    with subprocess.Popen(command, env={**os.environ, "HF_ENDPOINT": hub.url}) as process:
-        assert asked.wait(60)
-        process.kill()
-    killed.set()
-    assert list(tmp_path.rglob("*.incomplete"))
-    if not is_reachable:
-        hub.stop()
-    assert start(tmp_path) == expected
-    assert not is_reachable or not list(tmp_path.rglob("*.incomplete"))
-
-
-@pytest.mark.parametrize(
-    ("url", "needed", "given", "expected"),
-    [
-        ("hf://org/other", None, "", Failure.NOT_FOUND),
-        ("hf://org/other", TOKEN, TOKEN, Failure.NOT_FOUND),
-        (f"{URL}:v9", None, "", Failure.NOT_FOUND),
-        (URL, TOKEN, "", Failure.NOT_FOUND),
-        (URL, "another", TOKEN, Failure.REFUSED),
-        (URL, TOKEN, f"{TOKEN}\nmore", Failure.REFUSED),
-        (URL, TOKEN, f"{TOKEN}\n", b"one"),
-    ],
-)
-def test_the_answer_of_the_hub_counts_even_with_a_copy_and_the_token_is_not_logged(
-    hub: FakeHub,
-    tmp_path: Path,
-    monkeypatch: pytest.MonkeyPatch,
-    capfd: pytest.CaptureFixture[str],
-    url: str,
-    needed: str | None,
-    given: str,
-    expected: object,
-) -> None:
-    start(tmp_path)
-    hub.token = needed
-    monkeypatch.setenv("HF_TOKEN", given)
-    assert start(tmp_path, url) == expected
-    assert TOKEN not in "".join(capfd.readouterr())
 
 
 @pytest.mark.parametrize(
     "url",
     [
-        *("hf://", "hf:org/model", "hf://model", "hf://org/model/file", "hf://org/model:", "hf://org/model@v1"),
+        *(
+            "hf://",
+            "hf:org/model",
+            "hf://model",
+            "hf://org/model/",
+            "hf://org/model/a,",
+            "hf://org/model/a/../b",
+            "hf://org/model:",
+            "hf://org/model@v1",
+        ),
         *("hf://org/..", "hf://org/model:a/../b", "hf://a--b/c", "hf://org/$(HF_TOKEN)", f"hf://me:{TOKEN}@org/model"),
     ],
 )
@@ -149,6 +59,23 @@ def test_a_malformed_url_is_refused(url: str) -> None:
     assert isinstance(problem, Problem)
     assert problem.reason == "InvalidURL"
     assert TOKEN not in problem.message
+
+
+@pytest.mark.parametrize(
+    ("urls", "expected"),
+    [
+        ([URL], "main"),
+        ([f"{URL}/gguf/m-Q4.gguf:refs/pr/1"], "refs%2Fpr%2F1/gguf/m-Q4.gguf"),
+        ([f"{URL}/onnx/"], "main/onnx"),
+        ([f"{URL}/*.json,m.onnx"], "main"),
+        ([f"{URL}/a.gguf", f"{URL}/b.gguf"], "main/a.gguf;main+1/b.gguf"),
+    ],
+)
+def test_a_worker_gets_the_file_or_folder_that_the_url_names(urls: list[str], expected: str) -> None:
+    result = storage([StorageLocation("MODEL_URL", url, download=True) for url in urls])
+    assert not isinstance(result, Problem)
+    assert result.environment[0]["value"].replace("/downloads/hf/org/model/", "") == expected
+    assert len(result.init_containers) == len(urls)
 
 
 def create_job(client: Any, url: str, namespace: str = "default", **container: Any) -> None:
@@ -161,8 +88,8 @@ def create_job(client: Any, url: str, namespace: str = "default", **container: A
     client.resource(API_VERSION, "VideoAnalyticsJob").create({"metadata": metadata, "spec": job})
 
 
-def running_manager(client: Any, host_paths: HostPaths = DEFAULT_HOST_PATHS) -> RunningManager:
-    manager = Manager(client, name="manager", http=None)
+def running_manager(client: Any, host_paths: HostPaths = DEFAULT_HOST_PATHS, **options: Any) -> RunningManager:
+    manager = Manager(client, name="manager", http=None, **options)
     video_analytics.setup(manager, options=JobOptions(hub_image="hub:1", host_paths=host_paths))
     return RunningManager(manager)
 
@@ -178,7 +105,6 @@ def pod_of_job(host_paths: HostPaths = DEFAULT_HOST_PATHS, **container: Any) -> 
 def test_only_the_download_gets_the_token_and_writes_to_the_cache_of_the_namespace() -> None:
     names = (
         "HF_ENDPOINT",
-        "HF_HUB_ETAG_TIMEOUT",
         "https_proxy",
         "SSL_CERT_FILE",
         "HF_HUB_OFFLINE",
@@ -188,11 +114,11 @@ def test_only_the_download_gets_the_token_and_writes_to_the_cache_of_the_namespa
     spec = pod_of_job(env=[{"name": name, "value": "1"} for name in names])["spec"]
     (download,), (worker,) = spec["initContainers"], spec["containers"]
     assert download["image"] == "hub:1"
-    assert [variable["name"] for variable in download["env"]] == [*names[:4], "HF_TOKEN"]
+    assert [variable["name"] for variable in download["env"]] == [*names[:3], "HF_TOKEN"]
     assert download["env"][-1]["valueFrom"] == {"secretKeyRef": {"name": "chat", "key": "HF_TOKEN"}}
     assert "secretKeyRef" not in str(worker)
     assert {"name": "MODEL_URL", "value": "/downloads/hf/org/model/v1"} in worker["env"]
-    assert all(mount["readOnly"] for mount in worker["volumeMounts"])
+    assert [(mount["mountPath"], mount["readOnly"]) for mount in worker["volumeMounts"]] == [("/downloads", True)]
     cache = spec["volumes"][-1]["hostPath"]["path"]
     assert cache == "/var/lib/pysedna/hub/default"
     assert DEFAULT_HOST_PATHS.check(cache), "a template of another namespace could mount it"
@@ -203,7 +129,7 @@ def test_the_cache_is_not_on_the_node_if_no_host_path_is_allowed() -> None:
 
 
 @pytest.mark.parametrize(
-    ("code", "reason"), [(10, "ModelNotFound"), (11, "TokenRefused"), (12, "DownloadFailed"), (137, "CrashLoopBackOff")]
+    ("code", "reason"), [(10, "ModelNotFound"), (11, "TokenRejected"), (12, "DownloadFailed"), (137, "DownloadFailed")]
 )
 def test_the_exit_code_of_the_download_is_the_reason_of_the_problem(code: int, reason: str) -> None:
     states = {"state": {"waiting": {"reason": "CrashLoopBackOff"}}, "lastState": {"terminated": {"exitCode": code}}}
@@ -211,6 +137,41 @@ def test_the_exit_code_of_the_download_is_the_reason_of_the_problem(code: int, r
     problem = pod_problem(Object.from_dict({**pod_of_job(), "status": status}))
     assert problem is not None
     assert problem.reason == reason
+
+
+@pytest.mark.parametrize(
+    "resources",
+    [{}, {"requests": {"cpu": "100m", "memory": "128Mi"}}, {"requests": {"cpu": "2"}, "limits": {"cpu": "2"}}],
+)
+def test_a_download_reserves_nothing_beyond_the_worker(resources: dict[str, Any]) -> None:
+    (download,) = pod_of_job(resources=resources)["spec"]["initContainers"]
+    assert download.get("resources", {}) == resources
+
+
+@pytest.mark.parametrize(
+    ("context", "user"),
+    [({}, None), ({"runAsUser": 1000}, 1000), ({"runAsNonRoot": True}, 65532), ({"privileged": True}, None)],
+)
+def test_a_download_runs_as_the_user_of_the_worker_and_without_its_privileges(context: Any, user: int | None) -> None:
+    (download,) = pod_of_job(securityContext=context)["spec"]["initContainers"]
+    assert download["securityContext"].get("runAsUser") == user
+    assert "privileged" not in download["securityContext"]
+
+
+@pytest.mark.kube
+@pytest.mark.parametrize("url", [URL, "https://host/m.onnx"])
+@pytest.mark.parametrize("level", ["privileged", "baseline", "restricted"])
+def test_pod_security_admits_the_download_if_it_admits_the_worker(control_plane: Cluster, level: str, url: str) -> None:
+    context = {"runAsNonRoot": True, "seccompProfile": {"type": "RuntimeDefault"}}
+    context |= {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}
+    client = control_plane.client
+    control_plane.install_crds(crds())
+    metadata = {"generateName": f"{level}-", "labels": {"pod-security.kubernetes.io/enforce": level}}
+    namespace = client.resource("v1", "Namespace").create({"metadata": metadata}).name
+    create_job(client, url, namespace, securityContext=context)
+    with running_manager(client, namespaces=[namespace]):
+        pod = eventually(lambda: client.resource("v1", "Pod").list(namespace=namespace).items)[0]
+    assert ("hostPath" in str(pod.to_dict()["spec"])) == (level == "privileged" and url == URL)
 
 
 def test_a_local_controller_does_not_get_the_secret_of_a_hub() -> None:
@@ -221,7 +182,7 @@ def test_a_local_controller_does_not_get_the_secret_of_a_hub() -> None:
 def test_workers_on_process_nodes_read_the_model_or_their_job_says_why_not(hub: FakeHub, tmp_path: Path) -> None:
     hub.token = TOKEN
     worker = {
-        "command": ["sh", "-c", 'test "`cat $MODEL_URL/weights`" = one'],
+        "command": ["sh", "-c", 'test "`cat $MODEL_URL/model.safetensors`" = one'],
         "env": [{"name": "HF_ENDPOINT", "value": hub.url}],
     }
     options = ProcessOptions(directory=tmp_path, allow_root=True)
@@ -236,7 +197,8 @@ def test_workers_on_process_nodes_read_the_model_or_their_job_says_why_not(hub: 
         with running_manager(client):
             for key in ("a/chat", "b/chat"):
                 jobs.wait_until(key, lambda job: job and (job.get("status") or {}).get("succeeded"), 60)
-            missing = jobs.wait_until("c/chat", lambda job: job and "get hf://org/other" in str(job.to_dict()), 60)
+                assert jobs.get(key)["status"]["models"][0]["commit"] == hub.revisions["main"]
+            missing = jobs.wait_until("c/chat", lambda job: job and "download hf://org/other" in str(job.to_dict()), 60)
     assert missing is not None
     assert "ModelNotFound" in [condition.get("reason") for condition in missing["status"]["conditions"]]
-    assert hub.downloads.count("weights") == 2, "namespaces do not share a cache"
+    assert hub.sent[WEIGHTS] == 2 * len("one"), "namespaces do not share a cache"
