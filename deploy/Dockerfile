@@ -3,9 +3,15 @@
 # And the one that downloads models from a hub for workers:
 #   docker build --file deploy/Dockerfile --target hub --tag pysedna-hub:0.1.0 .
 
-# It runs as root, because the kubelet creates the directory of the cache for root.
+FROM python:3.13-slim AS hub-build
+COPY . /src
+RUN python -m venv --without-pip /app
+RUN python -m pip --python /app/bin/python install --no-cache-dir --constraint /src/constraints.txt '/src[hub]'
+
+# It runs as the user in the worker's securityContext. The default is root, for whom the kubelet creates the cache.
 FROM python:3.13-slim AS hub
-RUN --mount=type=bind,target=/src,rw python -m pip install --no-cache-dir --constraint /src/constraints.txt '/src[hub]'
+COPY --from=hub-build /app /app
+ENV PATH=/app/bin:$PATH
 
 FROM python:3.13-slim AS build
 COPY . /src

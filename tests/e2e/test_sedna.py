@@ -134,6 +134,65 @@ def test_an_evicted_trainer_fails_its_job_although_it_exits_with_0(node: Node, h
     assert job_status(node, "evicted")["succeeded"] == 0
 
 
+@pytest.fixture
+def hub(node: Node) -> Iterator[dict[str, Any]]:
+    """Run a hub on the node, and yield the fields of a container that prints the weights of its Model."""
+    program = (ROOT / "tests/sedna/fake_hub.py").read_text() + 'FakeHub("10.0.2.15", 8099).serve_forever()'
+    server = {"name": "hub", "image": "python:3.13-slim", "command": ["python", "-c", program]}
+    server["readinessProbe"] = {"tcpSocket": {"port": 8099}, "periodSeconds": 2}
+    spec = {"hostNetwork": True, "terminationGracePeriodSeconds": 0, "containers": [server]}
+    node.wait("node/cloud --for condition=MemoryPressure=False")  # the pods are BestEffort
+    node.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "hub"}, "spec": spec})
+    node.wait("pod/hub --for condition=Ready")
+    yield {
+        "name": "worker",
+        "image": "python:3.13-slim",
+        "command": ["sh", "-c", "cat $MODEL_URL/model.safetensors; exec catatonit -P"],
+        "env": [{"name": "HF_ENDPOINT", "value": "http://10.0.2.15:8099"}],
+    }
+    node.host("kubectl delete featureextractionservices --all --all-namespaces --cascade=foreground")
+    node.host("kubectl delete pod/hub")
+
+
+def serve_from_the_hub(node: Node, namespace: str, pod_spec: dict[str, Any]) -> str:
+    """Start a service, wait until its worker has read the model and the status has the commit, and return the pod."""
+    named = {"apiVersion": "sedna.io/v1alpha1", "metadata": {"name": "features", "namespace": namespace}}
+    model = {"url": "hf://org/model", "format": "safetensors"}
+    service = {"model": {"name": "features"}, "template": {"spec": pod_spec}}
+    node.apply(
+        {**named, "kind": "Model", "spec": model}, {**named, "kind": "FeatureExtractionService", "spec": service}
+    )
+    node.wait(f"--namespace {namespace} fe/features --for condition=Running")
+    node.wait(f"--namespace {namespace} fe/features --for 'jsonpath={{.status.models[0].commit}}'")
+    (pod,) = node.pods(namespace, "featureextractionservice.sedna.io/worker-type=fe")
+    until(lambda: node.host(f"kubectl logs --namespace {namespace} {pod['metadata']['name']}") == "one", "it has read")
+    return str(pod["metadata"]["name"])
+
+
+def test_a_worker_serves_a_model_from_a_hub_until_its_successor_has_one(node: Node, hub: dict[str, Any]) -> None:
+    def edit(url: str) -> None:
+        node.client.resource("sedna.io/v1alpha1", "Model").patch("default/features", {"spec": {"url": url}})
+
+    old = serve_from_the_hub(node, "default", {"hostNetwork": True, "containers": [hub]})
+    node.guest("grep -r one /var/lib/pysedna/hub/default/0/blobs")
+    edit("hf://org/typo")
+    node.wait("fe/features --for 'jsonpath={.status.reason}=ModelNotFound'")
+    node.host(f"kubectl wait --timeout 0 pod/{old} --for condition=Ready")
+    edit("hf://org/model:main")
+    node.wait("fe/features --for 'jsonpath={.status.models[0].url}=hf://org/model:main'")
+    assert old not in node.host("kubectl get pods")
+
+
+def test_a_restricted_worker_gets_a_model_from_a_hub(node: Node, hub: dict[str, Any]) -> None:
+    node.host(
+        "kubectl create namespace strict; kubectl label namespace strict pod-security.kubernetes.io/enforce=restricted"
+    )
+    context = {"runAsNonRoot": True, "runAsUser": 1000, "seccompProfile": {"type": "RuntimeDefault"}}
+    context |= {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}}
+    resources = {"limits": {"memory": "128Mi"}}
+    serve_from_the_hub(node, "strict", {"containers": [{**hub, "securityContext": context, "resources": resources}]})
+
+
 def test_after_an_upgrade_a_new_pod_leads_and_serves_the_edge_nodes(node: Node) -> None:
     node.host("kubectl rollout restart --namespace sedna deployment/pysedna-manager")
     node.wait_for_rollout("--namespace sedna deployment/pysedna-manager")
