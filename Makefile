@@ -47,8 +47,8 @@ demo: $(VENV)/.installed-demo  ## run Sedna jobs on the embedded cluster and che
 demo-controller: $(INSTALLED)  ## run a controller made of informers, a work queue and an elector on the embedded cluster
 	$(BIN)/python examples/sample_controller/demo.py
 
-demo-llm: $(LLM_VENV)/.installed  ## serve two language models at the edge and in the cloud; needs 8 GB of disk
-	$(LLM_VENV)/bin/python examples/language_models/run.py build/language-models
+demo-llm: $(LLM_VENV)/.installed  ## serve two language models at the edge and in the cloud; needs 9 GB of disk (DEMO_ARGS=--serve)
+	$(LLM_VENV)/bin/python examples/language_models/run.py build/language-models $(DEMO_ARGS)
 
 test-llm: $(LLM_VENV)/.installed  ## test that example
 	$(LLM_VENV)/bin/python -m pytest examples/language_models $(PYTEST_ARGS)
@@ -150,6 +150,6 @@ $(VENV)/.installed-%: setup.cfg pyproject.toml constraints.txt
 $(LLM_VENV)/.installed: setup.cfg examples/language_models/requirements.txt
 	@test -x $(LLM_VENV)/bin/python || $(PYTHON) -m venv $(LLM_VENV)
 	@echo "installing PyTorch and transformers into $(LLM_VENV); they take about 6 GB"
-	@$(LLM_VENV)/bin/python -m pip --disable-pip-version-check install --quiet \
-		--editable '.[localcluster,edge,hub]' --requirement examples/language_models/requirements.txt
+	@$(LLM_VENV)/bin/python -m pip --disable-pip-version-check install \
+		--editable '.[localcluster,edge,hub]' pytest-timeout --requirement examples/language_models/requirements.txt
 	@touch $@

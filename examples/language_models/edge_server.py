@@ -11,7 +11,6 @@ import logging
 import threading
 import time
 import uuid
-from dataclasses import dataclass
 from typing import Literal
 
 import openai
@@ -25,6 +24,7 @@ from sedna_worker import InferenceCounters, settings
 from transformers import AutoModelForCausalLM, AutoTokenizer
 
 THRESHOLD = float(settings.hem_parameters["threshold"])
+STARTED = int(time.time())
 
 tokenizer = AutoTokenizer.from_pretrained(settings.model_url)
 model = AutoModelForCausalLM.from_pretrained(settings.model_url, dtype=torch.float32, device_map="auto")
@@ -39,9 +39,19 @@ counters = InferenceCounters()
 app = FastAPI()
 
 
+class TextPart(BaseModel):
+    type: Literal["text"]
+    text: str
+
+
 class Message(BaseModel):
-    role: Literal["system", "user", "assistant"]
-    content: str
+    role: Literal["system", "developer", "user", "assistant"]
+    content: str | list[TextPart]
+
+    def plain(self) -> dict[str, str]:
+        """Return the message as chat templates expect it: with one text, and with the older name of the role."""
+        text = self.content if isinstance(self.content, str) else "\n".join(part.text for part in self.content)
+        return {"role": "system" if self.role == "developer" else self.role, "content": text}
 
 
 class Chat(BaseModel):
@@ -53,11 +63,14 @@ class Chat(BaseModel):
     stream: bool = False
 
 
-@dataclass(frozen=True)
-class Answer:
+class Answer(BaseModel):
+    """The numbers of tokens are those of the model that has answered."""
+
     model: str
     text: str
     finish_reason: str
+    prompt_tokens: int
+    completion_tokens: int
 
 
 def ask_small_model(messages: list[dict[str, str]], max_tokens: int) -> tuple[Answer, float]:
@@ -75,24 +88,39 @@ def ask_small_model(messages: list[dict[str, str]], max_tokens: int) -> tuple[An
         text = tokenizer.decode(tokens, skip_special_tokens=True)
     confidence = torch.cat(output.logits).log_softmax(-1).amax(-1).mean().exp().item()
     finish_reason = "stop" if tokens[-1] == tokenizer.eos_token_id else "length"
-    return Answer(f"edge:{settings.model_url}", text, finish_reason), confidence
+    counts = {"prompt_tokens": prompt["input_ids"].shape[1], "completion_tokens": len(tokens)}
+    return Answer(model=f"edge:{settings.model_url}", text=text, finish_reason=finish_reason, **counts), confidence
 
 
 def ask_cloud(messages: list[dict[str, str]], max_tokens: int) -> Answer | None:
-    """Return the answer of the large model, or None if the request fails."""
+    """Return the answer of the large model, or None if the request fails or its reply is unusable."""
     try:
         name = cloud.models.list().data[0].id  # the server accepts no other name, and a rollout changes it
         completion = cloud.chat.completions.create(model=name, messages=messages, max_tokens=max_tokens, temperature=0)
-    except openai.APIError as error:
-        logging.warning("the cloud worker did not answer: %s", error)
+        choice, usage = completion.choices[0], completion.usage
+        answer = Answer(
+            model=f"cloud:{name}",
+            text=choice.message.content,
+            finish_reason=choice.finish_reason or "stop",
+            prompt_tokens=usage.prompt_tokens if usage else 0,
+            completion_tokens=usage.completion_tokens if usage else 0,
+        )
+    except Exception as error:  # noqa: BLE001 - the client does not validate replies, which may be a proxy's HTML page
+        logging.warning("the cloud worker gave no usable answer: %.200r", error)
         return None
-    choice = completion.choices[0]
-    return Answer(f"cloud:{name}", choice.message.content or "", choice.finish_reason)
+    return answer if answer.text.strip() else None
+
+
+@app.get("/v1/models")
+def list_models() -> Response:
+    """Clients ask for this list first. A request may name any model, because the edge chooses who answers."""
+    entry = {"id": settings.service_name, "object": "model", "created": STARTED, "owned_by": settings.namespace}
+    return JSONResponse({"object": "list", "data": [entry]})
 
 
 @app.post("/v1/chat/completions")
 def complete(chat: Chat) -> Response:
-    messages = [message.model_dump() for message in chat.messages]
+    messages = [message.plain() for message in chat.messages]
     max_tokens = chat.max_completion_tokens or chat.max_tokens
     own, confidence = ask_small_model(messages, max_tokens)
     is_hard = confidence < THRESHOLD
@@ -110,6 +138,11 @@ def respond(answer: Answer, *, stream: bool) -> Response:
         "created": int(time.time()),
         "model": answer.model,
         "choices": [{"index": 0, "delta" if stream else "message": message, "finish_reason": answer.finish_reason}],
+        "usage": {
+            "prompt_tokens": answer.prompt_tokens,
+            "completion_tokens": answer.completion_tokens,
+            "total_tokens": answer.prompt_tokens + answer.completion_tokens,
+        },
     }
     if stream:
         return Response(f"data: {json.dumps(body)}\n\ndata: [DONE]\n\n", media_type="text/event-stream")
@@ -123,4 +156,5 @@ def refuse(request: Request, error: RequestValidationError) -> Response:
     return JSONResponse({"error": {"type": "invalid_request_error", "message": message}}, 400)
 
 
-uvicorn.run(app, host="0.0.0.0", port=8080)
+if __name__ == "__main__":
+    uvicorn.run(app, host="0.0.0.0", port=8080)

@@ -1,10 +1,12 @@
 """Runs service.yaml on process nodes, scores the models, cuts off the cloud, and ships a new model.
 
-python run.py DIRECTORY. The nodes keep their files there, so a second run downloads nothing.
+With --serve, it only starts the service, and keeps it running for your own questions.
 """
 
 from __future__ import annotations
 
+import argparse
+import json
 import logging
 import os
 import re
@@ -12,6 +14,7 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -32,11 +35,6 @@ PYSEDNA = [sys.executable, "-m", "pysedna"]
 IMAGES = {"transformers": ["transformers"], "edge-server": ["python", str(HERE / "edge_server.py")]}
 SEDNA = "sedna.io/v1alpha1"
 NEW_MODEL = "HuggingFaceTB/SmolLM2-360M-Instruct"
-INSTRUCTIONS = [
-    {"role": "system", "content": "Answer in one or two words."},
-    {"role": "user", "content": "What do cows drink?"},
-    {"role": "assistant", "content": "Water"},
-]
 # Each line has a question, and the words of which a right answer contains one.
 QUESTIONS = dict(re.findall(r"(.*\?) (.*)", (HERE / "questions.txt").read_text()))
 
@@ -60,9 +58,10 @@ class Service:
 
     def api(self, worker: str) -> openai.OpenAI:
         """A client for the worker "edge" or "cloud"."""
-        [pod] = self.pods(worker)
-        port = 8080 if worker == "edge" else 5000
-        return openai.OpenAI(base_url=f"http://{pod['status']['podIP']}:{port}/v1", api_key="unused", max_retries=0)
+        spec = self.client.resource("v1", "Service").get(f"default/chat-{worker}")["spec"]
+        address = spec["clusterIP"], spec["ports"][0]["port"]
+        self.wait_until(lambda: is_listening(*address))
+        return openai.OpenAI(base_url="http://{}:{}/v1".format(*address), api_key="unused", max_retries=0)
 
     def wait_until(self, is_done: Callable[[], bool]) -> None:
         """Print each change of the status, and the progress of downloads. Exits if a worker fails."""
@@ -73,8 +72,8 @@ class Service:
                 if line and line != self.last_shown:
                     console.print(f"  {line}", style="dim")
                     self.last_shown = line
-                if status.get("failed"):
-                    sys.exit(f"A worker has failed. The logs of the pods and the manager are in {self.directory}.")
+                if status.get("failed") or status.get("reason") not in (None, "WorkersUnavailable", "Downloading"):
+                    sys.exit(f"A worker cannot start. The logs of the pods and the manager are in {self.directory}.")
                 if done:
                     return
                 sizes = (f"{node.name} {megabytes(node / 'var')} MB" for node in sorted(self.directory.glob("nodes/*")))
@@ -137,7 +136,7 @@ def running_service(directory: Path) -> Iterator[Service]:
         cluster.install_crds(yaml.safe_load_all(subprocess.check_output([*PYSEDNA, "crds"])))
         with running_manager(cluster.kubeconfig, directory / "manager.log"):
             for manifest in manifests():
-                cluster.client.resource(SEDNA, manifest["kind"]).create(manifest)
+                cluster.client.resource(manifest["apiVersion"], manifest["kind"]).create(manifest)
             service = Service(cluster.client, directory)
             service.wait_until(lambda: is_running(service.status()))
             yield service
@@ -158,10 +157,11 @@ def running_manager(kubeconfig: str, log: Path) -> Iterator[None]:
 
 
 def manifests() -> Iterator[dict[str, Any]]:
-    """The objects of service.yaml. The workers get this shell's settings for the hub and for PyTorch's threads."""
-    passed_on = re.compile(r"HF_ENDPOINT|HF_HUB_\w+|(?i:https_proxy)|OMP_NUM_THREADS")
+    """The objects of the example. The workers get this shell's settings for the hub and for PyTorch's threads."""
+    passed_on = re.compile(r"HF_ENDPOINT|(?i:https_proxy)|OMP_NUM_THREADS")
     variables = [{"name": name, "value": value} for name, value in os.environ.items() if passed_on.fullmatch(name)]
-    for manifest in yaml.safe_load_all((HERE / "service.yaml").read_text()):
+    files = [(HERE / name).read_text() for name in ("service.yaml", "edge-service.yaml")]
+    for manifest in yaml.safe_load_all("---\n".join(files)):
         manifest["metadata"]["namespace"] = "default"
         if manifest["kind"] == "JointInferenceService":
             for worker in manifest["spec"].values():
@@ -170,8 +170,8 @@ def manifests() -> Iterator[dict[str, Any]]:
 
 
 def ask(api: openai.OpenAI, question: str, model: str = "chat", **options: Any) -> Any:
-    messages = [*INSTRUCTIONS, {"role": "user", "content": question}]
-    return api.chat.completions.create(model=model, messages=messages, max_tokens=16, temperature=0, **options)
+    messages = [{"role": "user", "content": question}]
+    return api.chat.completions.create(model=model, messages=messages, max_tokens=48, temperature=0, **options)
 
 
 def score(title: str, api: openai.OpenAI, model: str = "chat") -> None:
@@ -188,7 +188,17 @@ def show_answer(api: openai.OpenAI, question: str) -> None:
     console.print(f"  {question} {completion.choices[0].message.content} ({completion.model})")
 
 
-def main(directory: Path) -> None:
+def serve(directory: Path) -> None:
+    console.print("Start the service. The first run downloads 1 GB of models.", style="bold")
+    with running_service(directory) as service:
+        url = service.api("edge").base_url
+        question = {"model": "chat", "messages": [{"role": "user", "content": "Who painted The Scream?"}]}
+        console.print(f"The edge serves the OpenAI chat API at {url} until you press Ctrl-C.", style="bold")
+        console.print(f"  curl {url}chat/completions --json '{json.dumps(question)}'")
+        threading.Event().wait()
+
+
+def demonstrate(directory: Path) -> None:
     total = len(QUESTIONS)
     console.print("1. Start the service. The first run downloads 1 GB of models.", style="bold")
     with running_service(directory) as service:
@@ -207,17 +217,19 @@ def main(directory: Path) -> None:
             console.print(f"  status.metrics: {key} = {value}")
 
         console.print(f"4. Edit the Model of the edge to hf://{NEW_MODEL}.", style="bold")
-        show_answer(edge, "What is the capital of Peru?")
+        show_answer(edge, "Who directed the film Jaws?")
         service.ship(NEW_MODEL)
-        show_answer(service.api("edge"), "What is the capital of Peru?")
+        show_answer(service.api("edge"), "Who directed the film Jaws?")
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 2:
-        sys.exit(__doc__)
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("directory", type=Path, help="the nodes keep their files here, for the next run")
+    parser.add_argument("--serve", action="store_true", help="keep the service running instead of scoring it")
+    arguments = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # clean up as after Ctrl-C
     logging.disable(logging.WARNING)  # the nodes warn of each failed probe while a model loads
     try:
-        main(Path(sys.argv[1]).resolve())
+        (serve if arguments.serve else demonstrate)(arguments.directory.resolve())
     except KeyboardInterrupt:
         sys.exit(130)

@@ -25,8 +25,8 @@ spec:
             readinessProbe: {httpGet: {path: /health, port: 5000}, periodSeconds: 2, timeoutSeconds: 10}
   edgeWorker:
     model: {name: small}
-    # The threshold was chosen on twelve questions that are not in questions.txt.
-    hardExampleMining: {name: Confidence, parameters: [{key: threshold, value: "0.6"}]}
+    # The threshold was chosen on 26 questions of the same kind that are not in questions.txt.
+    hardExampleMining: {name: Confidence, parameters: [{key: threshold, value: "0.55"}]}
     template:
       spec:
         nodeName: edge-1
