@@ -80,7 +80,7 @@ class _Handler(BaseHTTPRequestHandler):
         hub, given, url = self.server, self.headers["Authorization"], urlsplit(self.path)
         match [unquote(part) for part in url.path.split("/")[1:]]:
             case _ if hub.status:
-                self._send_json(hub.status, "<html>")
+                self._send_json(hub.status, "<html>", {"Content-Type": "text/html"})
             case ["cdn", commit, *path]:
                 hub.leaked += [given] if given else []
                 self._send_file(commit, "/".join(path))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import errno
 import os
 import shutil
@@ -101,6 +102,7 @@ def test_a_new_pod_follows_a_branch_and_only_its_revision_stays_in_the_cache(hub
     assert [node.start("new", URL + end) for end in ("", f":{first}", ":refs/pr/1")] == [b"two", b"one", b"three"]
     assert node.blobs().keys() == {b"three"}
     assert node.weights("old") == b"one", "a running pod keeps its files"
+    assert node.start("old") == b"one", "after a reboot too"
     assert hub.sent["config.json"] == 2, "a file that has not changed is not downloaded again"
 
 
@@ -117,7 +119,7 @@ def test_the_revision_of_another_worker_is_kept_until_that_worker_has_not_starte
     assert node.blobs().keys() == {b"two"}
 
 
-@pytest.mark.parametrize("status", [None, 200, 429, 503])
+@pytest.mark.parametrize("status", [None, 200, 403, 407, 429, 503])
 def test_an_earlier_download_is_used_while_the_hub_is_unreachable(hub: FakeHub, node: Node, status: int | None) -> None:
     commit = hub.revisions["main"]
     node.start("first")
@@ -149,6 +151,35 @@ def test_a_damaged_file_is_never_ready(hub: FakeHub, node: Node, damage: str) ->
     DAMAGE[damage](node.blobs()[b"one"])
     hub.stop()
     assert node.start("second") == Failure.INCOMPLETE
+
+
+def test_one_failed_request_or_an_odd_name_does_not_give_an_older_revision(
+    hub: FakeHub, node: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def recover(seconds: float) -> None:
+        hub.status = None
+
+    node.start("old")
+    hub.push(b"two", more={"docs/Icon\r": b""})
+    hub.status = 503
+    monkeypatch.setattr(asyncio, "sleep", recover)
+    assert node.start("new") == b"two"
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        ("HF_ENDPOINT", "http://me:s3cret/x@hub"),
+        ("http_proxy", "http://me:s3cret#x@proxy"),
+        ("http_proxy", "ftp://me:s3cret@proxy"),
+    ],
+)
+def test_a_malformed_setting_fails_without_showing_its_password(
+    hub: FakeHub, node: Node, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str], name: str, value: str
+) -> None:
+    monkeypatch.setenv(name, value)
+    assert node.start("pod") == Failure.INCOMPLETE
+    assert "s3cret" not in "".join(capfd.readouterr())
 
 
 def test_wrong_bytes_from_the_hub_fail_the_download_although_an_older_revision_exists(hub: FakeHub, node: Node) -> None:
@@ -277,7 +308,7 @@ def test_the_answer_of_the_hub_counts_even_with_a_copy_and_only_the_hub_sees_the
     given: str,
     expected: object,
 ) -> None:
-    node.start("pod")
+    node.start("earlier")
     hub.push(b"two", "v2")
     hub.token = needed
     monkeypatch.setenv("HF_TOKEN", given)
@@ -285,10 +316,11 @@ def test_the_answer_of_the_hub_counts_even_with_a_copy_and_only_the_hub_sees_the
     assert TOKEN not in "".join([*capfd.readouterr(), *hub.leaked])
 
 
-SMOL = "config.json model.safetensors training_args.bin onnx/model.onnx onnx/model.onnx_data onnx/model_q4f16.onnx"
+SMOL = "config.json model.safetensors pytorch_model.bin onnx/model.onnx onnx/model.onnx_data onnx/model_q4f16.onnx"
 SMOL += " onnx/model_fp16.onnx onnx/model_fp16.onnx_data onnx/model_qint8_avx512_vnni.onnx onnx/model_O3.onnx"
 QUANTIZED = "README.md m-Q4_K_M.gguf m-IQ3_XS.gguf m-f16.gguf"
 SHARDS = "Q8_0/m-Q8_0-00001-of-00002.gguf Q8_0/m-Q8_0-00002-of-00002.gguf"
+DENSE = "config.json model.safetensors 2_Dense/config.json 2_Dense/pytorch_model.bin"
 PARTS = "unet/model.safetensors unet/model.fp16.safetensors vae/model.fp16.safetensors model_head.safetensors"
 
 
@@ -309,9 +341,31 @@ PARTS = "unet/model.safetensors unet/model.fp16.safetensors vae/model.fp16.safet
         (f"{QUANTIZED} {SHARDS}", "Q8_0", "gguf", SHARDS),
         (SHARDS, "", "gguf", SHARDS),
         (PARTS, "", "safetensors", PARTS.replace("unet/model.fp16.safetensors ", "")),
-        ("pytorch_model.bin tf_model.h5 vocab.txt", "", "pt", "pytorch_model.bin vocab.txt"),
+        ("pytorch_model.bin tf_model.h5 vocab.txt", "", "pytorch", "pytorch_model.bin vocab.txt"),
+        ("a.pt a.ckpt", "", "pt", "a.pt"),
+        ("README.md", "", "safetensors", Failure.NO_FILES),
+        ("model.safetensors training_args.bin", "", "pytorch", Failure.NO_FILES),
+        (
+            "model.onnx model_q4.onnx_data_1 model.onnx_data_1 voices/a.bin",
+            "",
+            "onnx",
+            "model.onnx model.onnx_data_1 voices/a.bin",
+        ),
+        (
+            "model.safetensors consolidated.safetensors checkpoint-9/model.safetensors",
+            "",
+            "safetensors",
+            "model.safetensors",
+        ),
+        (f"{DENSE} pytorch_model.bin", "", "safetensors", DENSE),
+        (
+            "m.mlpackage/Data/weight.bin m.mlpackage/Manifest.json",
+            "",
+            "coreml",
+            "m.mlpackage/Data/weight.bin m.mlpackage/Manifest.json",
+        ),
         ("model.npz model.onnx", "", "npz", "model.npz"),
-        ("weights.unknown", "", "anything", "weights.unknown"),
+        ("weights.unknown", "", "anything", Failure.NO_FILES),
     ],
 )
 def test_only_the_files_that_the_model_names_are_chosen(
