@@ -205,7 +205,7 @@ class Reporter:
                 timeout = _RESULT_TIMEOUT if self._has_result() else _PROGRESS_TIMEOUT
             self._closing = True
             self._changed.notify_all()
-            self._changed.wait_for(lambda: not self._pending, timeout)
+            self._changed.wait_for(lambda: not self._pending, min(timeout, threading.TIMEOUT_MAX / 2))
             for report in list(self._pending):
                 self._drop(report, f"it was not delivered within {timeout:g} s")
             self._closed = True
@@ -307,17 +307,18 @@ def _on_node(url: str) -> str:
 
 
 def _plain(value: Any) -> Any:
-    """Return a value as `json` knows it: without other mappings, and without the types of NumPy and PyTorch."""
+    """Return a value as `json` knows it: without other mappings, and without arrays and tensors."""
     if isinstance(value, Mapping):
         return {_key(key): _plain(item) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
         return [_plain(item) for item in value]
     if value is None or isinstance(value, (str, int, float)):
         return value
-    if hasattr(value, "tolist"):
-        return _plain(value.tolist())
-    if isinstance(value, numbers.Number) and hasattr(value, "__float__"):  # such as a Decimal
-        return float(value)
+    if isinstance(value, numbers.Number) and hasattr(value, "__float__"):  # also NumPy's numbers, and a Decimal
+        return int(value) if isinstance(value, numbers.Integral) else float(value)
+    for method in ("tolist", "numpy"):  # a tensor of TensorFlow has only the second
+        if hasattr(value, method):
+            return _plain(getattr(value, method)())
     raise TypeError(f"expected a value that JSON can represent, got {value!r:.80}")
 
 
@@ -327,14 +328,14 @@ def _key(key: Any) -> object:
     return plain if plain is None or isinstance(plain, (str, int, float)) else str(plain)
 
 
-def _total(value: Any) -> int:
-    """Return a count. An array or a list, such as the result of comparing a batch, counts as the sum of its items."""
+def _counts(value: Any) -> list[int]:
+    """Return the counts in a number, or in an array such as the result of comparing a batch."""
     plain = _plain(value)
     if isinstance(plain, list):
-        return sum(map(_total, plain))
-    if isinstance(plain, str) or plain < 0 or plain != int(plain):
-        raise ValueError(f"expected a whole number that is not negative, got {plain!r:.80}")
-    return int(plain)
+        return [count for item in plain for count in _counts(item)]
+    if isinstance(plain, str) or not 0 <= plain < 2**63 or plain != int(plain):
+        raise ValueError(f"expected a whole number from 0 to 2**63, got {plain!r:.80}")
+    return [int(plain)]
 
 
 def _describe(error: Exception) -> str:
@@ -358,17 +359,18 @@ class InferenceCounters:
         self._lock = threading.Lock()
         self._examples = self._hard = self._cloud_unreachable = 0
 
-    def count(self, examples: Any = 1, *, hard: Any = 0, cloud_unreachable: Any = 0) -> None:
+    def count(self, examples: Any = None, *, hard: Any = 0, cloud_unreachable: Any = 0) -> None:
         """Add to the counters, and report them. Never raises: a call with an invalid value is logged and not counted.
 
         Each value is a number or a boolean. It can also be an array, a tensor or a list of those, which is summed.
 
-        :param examples: how many examples were answered.
+        :param examples: how many examples were answered. By default 1, or the number of items if `hard` is an array.
         :param hard: how many of those were meant for the cloud.
         :param cloud_unreachable: how many of the hard ones the edge answered, because the cloud did not.
         """
         try:
-            examples, hard, cloud_unreachable = map(_total, (examples, hard, cloud_unreachable))
+            examples = len(_counts(hard)) if examples is None else sum(_counts(examples))
+            hard, cloud_unreachable = sum(_counts(hard)), sum(_counts(cloud_unreachable))
         except Exception as error:  # noqa: BLE001 - converting the caller's values can raise anything
             self._reporter._note_loss(False, _describe(error))
             return

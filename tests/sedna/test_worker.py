@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from queue import Queue
+from types import SimpleNamespace
 from typing import Any
 
 import numpy as np
@@ -214,13 +215,13 @@ def test_arrays_are_summed_and_an_invalid_count_spoils_no_later_one(
 ) -> None:
     reporter = Reporter("JointInferenceService", interval=3600)
     counters = InferenceCounters(reporter)
-    counters.count(np.int64(3), hard=np.array([0.3, 0.9, 0.1]) < 0.6)
-    for invalid in (None, "1", -1, 0.5, float("nan"), float("inf"), {}, object()):
+    counters.count(hard=np.array([0.3, 0.9, 0.1]) < 0.6)
+    for invalid in (None, "1", -1, 0.5, float("nan"), float("inf"), {}, object(), 10**400):
         counters.count(hard=invalid)
-    counters.count(hard=np.True_, cloud_unreachable=[True])
-    reporter.close(PATIENCE)
+    counters.count(np.longdouble(1), hard=np.True_, cloud_unreachable=SimpleNamespace(numpy=lambda: np.array([1])))
+    reporter.close(float("inf"))
     assert list(peer.accepted[-1]["ownerInfo"].values()) == [4, 3, 0.75, 1]
-    assert len(caplog.messages) == 8
+    assert len(caplog.messages) == 9
 
 
 def test_keys_of_any_type_do_not_drop_a_result(peer: Peer, reporter: Reporter) -> None:
