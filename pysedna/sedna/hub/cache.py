@@ -52,10 +52,10 @@ class Cache:
             leases = sorted(self._leases.glob(f"*{_COMPLETE}"), key=lambda lease: -lease.stat().st_mtime)
             return [listing for lease in leases if (listing := read_listing(lease))]
 
-    def missing_bytes(self, listing: Listing) -> int:
-        """Return how many bytes of a listing have not arrived yet."""
-        sizes = {file.digest: file.size for file in listing.files}
-        return sum(max(0, size - size_of(self._blobs / name)) for name, size in sizes.items())
+    def expected_bytes(self) -> int:
+        """Return how many bytes all running processes have yet to download."""
+        with _locked(self.lock_file):
+            return self._missing_bytes([lease for lease in self._leases.iterdir() if _is_held(lease)])
 
     @contextmanager
     def lease(self, listing: Listing) -> Iterator[None]:
@@ -72,7 +72,7 @@ class Cache:
                 held = until_the_end.enter_context(pending.open("wb", buffering=0))
                 fcntl.flock(held, fcntl.LOCK_SH)  # tells other processes that this one still runs
                 held.write(content)
-                if self.missing_bytes(listing):
+                if self._missing_bytes([pending]):
                     self._end_leases(lambda lease: self._is_own(lease, _PENDING))
             yield
             with _locked(self.lock_file):
@@ -83,7 +83,7 @@ class Cache:
     def make_room(self, needed: int) -> None:
         """End the leases of all processes that no longer run, if that frees `needed` bytes."""
         with _locked(self.lock_file):
-            in_use = self._digests([lease for lease in self._leases.iterdir() if _is_held(lease)])
+            in_use = self._sizes([lease for lease in self._leases.iterdir() if _is_held(lease)])
             if sum(size_of(blob) for blob in self._blobs.iterdir() if blob.name not in in_use) >= needed:
                 self._end_leases(lambda lease: True)
 
@@ -114,13 +114,18 @@ class Cache:
         for lease in self._leases.iterdir():
             if (is_over(lease) or _is_expired(lease)) and not _is_held(lease):
                 lease.unlink()
-        needed = self._digests(list(self._leases.iterdir()))
+        needed = self._sizes(list(self._leases.iterdir()))
         for blob in self._blobs.iterdir():
             if blob.name not in needed:
                 blob.unlink()
 
-    def _digests(self, leases: list[Path]) -> set[str]:
-        return {file.digest for lease in leases if (listing := read_listing(lease)) for file in listing.files}
+    def _missing_bytes(self, leases: list[Path]) -> int:
+        return sum(max(0, size - size_of(self._blobs / name)) for name, size in self._sizes(leases).items())
+
+    def _sizes(self, leases: list[Path]) -> dict[str, int]:
+        """Return the full size of each blob that these leases need, by its name."""
+        listings = filter(None, map(read_listing, leases))
+        return {file.digest: file.size for listing in listings for file in listing.files}
 
 
 def read_listing(path: Path) -> Listing | None:

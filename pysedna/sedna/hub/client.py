@@ -13,7 +13,7 @@ import asyncio
 import re
 import time
 from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from typing import Annotated, Any, BinaryIO
 from urllib.parse import quote
 
@@ -24,7 +24,7 @@ from msgspec import Meta
 from pysedna.sedna.hub.files import File
 from pysedna.sedna.hub.outcome import COMMIT, TOKEN, DownloadError, Failure
 
-LOOKUP_SECONDS = 30.0  # for the commit and the list of its files
+LOOKUP_SECONDS, LOOKUP_ATTEMPTS = 45.0, 3  # for the commit and the list of its files
 STALL_SECONDS, STALL_BYTES = 120.0, 1 << 16  # a download fails if fewer bytes arrive in this time
 RETRY_SECONDS = 2.0
 _SILENCE = httpx2.Timeout(30.0, connect=10.0)  # seconds until a connection counts as lost
@@ -66,11 +66,9 @@ class Repository:
     def look_up(self, revision: str) -> tuple[str, list[File]]:
         """Return the commit that a revision names, and its files. Raises DownloadError or UnreachableError."""
         try:
-            return asyncio.run(asyncio.wait_for(self._look_up(revision), LOOKUP_SECONDS))
+            return asyncio.run(asyncio.wait_for(self._look_up_patiently(revision), LOOKUP_SECONDS))
         except TimeoutError:
             raise UnreachableError(f"no complete answer within {LOOKUP_SECONDS:g} s") from None
-        except msgspec.DecodeError as error:  # such as the login page of a network
-            raise UnreachableError(f"the answer is not that of a hub: {error}") from None
 
     def fetch(self, commit: str, file: File, target: BinaryIO) -> None:
         """Append the bytes of `file` that `target` lacks. Raises DownloadError, or OSError for the disk."""
@@ -79,6 +77,14 @@ class Repository:
         except TimeoutError:
             message = f"{file.path}: fewer than {STALL_BYTES} bytes have arrived in {STALL_SECONDS:g} s"
             raise DownloadError(Failure.INCOMPLETE, message) from None
+
+    async def _look_up_patiently(self, revision: str) -> tuple[str, list[File]]:
+        """Try several times, because one lost connection must not give the pod an older revision."""
+        for _ in range(LOOKUP_ATTEMPTS - 1):
+            with suppress(UnreachableError):
+                return await self._look_up(revision)
+            await asyncio.sleep(RETRY_SECONDS)
+        return await self._look_up(revision)
 
     async def _look_up(self, revision: str) -> tuple[str, list[File]]:
         api = f"{self._endpoint}/api/models/{self._name}"
@@ -98,7 +104,10 @@ class Repository:
                 body += chunk
                 if len(body) > _MAX_PAGE:
                     raise UnreachableError(f"an answer has more than {_MAX_PAGE} bytes")
+        try:
             return msgspec.json.decode(body, type=type), response.links.get("next", {}).get("url", "").partition("?")[2]
+        except msgspec.DecodeError as error:  # such as the login page of a network
+            raise UnreachableError(f"the answer is not that of a hub: {error}") from None
 
     async def _fetch(self, url: str, file: File, target: BinaryIO) -> None:
         async with asyncio.timeout(STALL_SECONDS) as deadline:
@@ -130,17 +139,20 @@ class Repository:
         authorization = {"Authorization": f"Bearer {self._token}"} if self._token else {}
         try:
             async with (
-                httpx2.AsyncClient(timeout=_SILENCE, follow_redirects=True) as client,
+                _new_client() as client,
                 client.stream("GET", url, headers={**headers, **authorization}) as response,
             ):
                 self._check(response)
                 yield response
-        except (httpx2.HTTPError, httpx2.InvalidURL) as error:
+        except httpx2.InvalidURL:  # its message may quote a password
+            raise UnreachableError("HF_ENDPOINT is not a valid URL") from None
+        except httpx2.HTTPError as error:
             raise UnreachableError(f"{type(error).__name__} {error}".strip()) from None
 
     def _check(self, response: httpx2.Response) -> None:
         code, detail = response.status_code, f"HTTP status {response.status_code}"
-        if code >= 500 or code in (408, 429):
+        is_of_hub = any(name.startswith("x-error-") for name in response.headers) or not _is_web_page(response)
+        if code >= 500 or code in (407, 408, 429) or (code >= 400 and not is_of_hub):  # such as a gateway's own page
             raise UnreachableError(detail)
         # Without a token, the hub answers 401 both for a private model and for one that does not exist.
         if response.headers.get("X-Error-Code") == "GatedRepo" or (self._token and code in (401, 403)):
@@ -168,11 +180,27 @@ class _Progress:
             self._log(f"{self._file.path}: {position / 1e6:.0f} of {self._file.size / 1e6:.0f} MB")
 
 
+def _new_client() -> httpx2.AsyncClient:
+    try:
+        return httpx2.AsyncClient(timeout=_SILENCE, follow_redirects=True)
+    except (httpx2.InvalidURL, ValueError, ImportError):  # the message may quote the password of the proxy
+        raise UnreachableError("a proxy variable is not a valid http:// or https:// URL") from None
+
+
+def _is_web_page(response: httpx2.Response) -> bool:
+    return response.headers.get("Content-Type", "").startswith("text/html")
+
+
 def _file(entry: _Entry) -> File:
     digest = entry.lfs.oid if entry.lfs else entry.oid
     if set(digest) == {"*"}:
         raise DownloadError(Failure.REJECTED, "the model is gated: the hub hides the hashes of its files")
-    return msgspec.convert({"path": entry.path, "size": entry.size, "digest": digest}, File)
+    try:
+        return msgspec.convert({"path": entry.path, "size": entry.size, "digest": digest}, File)
+    except msgspec.ValidationError:
+        raise DownloadError(
+            Failure.INCOMPLETE, f"the hub lists an invalid path, size or hash: {entry.path!r}"
+        ) from None
 
 
 def _first_byte(response: httpx2.Response, file: File, present: int) -> int:
@@ -180,7 +208,10 @@ def _first_byte(response: httpx2.Response, file: File, present: int) -> int:
     part = re.match(r"bytes (\d{1,20})-", response.headers.get("Content-Range", ""))
     if part and int(part[1]) <= present:
         return int(part[1])
-    length = response.headers.get("Content-Length")
-    if response.status_code == 200 and (length in (None, str(file.size)) or "Content-Encoding" in response.headers):
+    length = None if "Content-Encoding" in response.headers else response.headers.get("Content-Length")
+    is_whole = length == str(file.size) or (
+        length is None and (file.path.endswith(".html") or not _is_web_page(response))
+    )
+    if response.status_code == 200 and is_whole:
         return 0
     raise UnreachableError("the answer is not the requested part of the file")

@@ -15,6 +15,7 @@ import os
 import re
 from collections.abc import Sequence
 from fnmatch import fnmatchcase
+from posixpath import basename, dirname
 from typing import Annotated, BinaryIO
 
 import msgspec
@@ -22,20 +23,21 @@ from msgspec import Meta
 
 from pysedna.sedna.hub.outcome import COMMIT, DownloadError, Failure
 
-# For each format, the suffixes of its weights. A Model may give the name of a format, or one of these suffixes.
+# The paths of weights in each format. The first match counts. Many `.bin` files are not weights, such as voices.
 _FORMATS = {
-    "safetensors": ("safetensors",),
-    "gguf": ("gguf",),
-    "onnx": ("onnx", "onnx_data", "onnx.data", "ort"),
-    "pytorch": ("bin", "pt", "pth", "ckpt"),
-    "tensorflow": ("h5", "keras", "pb"),
-    "tflite": ("tflite",),
-    "flax": ("msgpack",),
-    "coreml": ("mlmodel",),
-    "rust": ("ot",),
-    "numpy": ("npz",),
+    "coreml": r"\.mlmodel$|\.ml(package|modelc)/.*",
+    "openvino": r"openvino_[^/]*\.(bin|xml)$",
+    "safetensors": r"\.safetensors$",
+    "gguf": r"\.gguf$",
+    "onnx": r"\.(onnx([._]data(_\d+)?)?|ort)$",
+    "pytorch": r"model[^/]*\.bin$|\.(pt|pth|ckpt)$",
+    "tensorflow": r"\.(h5|keras|pb)$",
+    "tflite": r"\.tflite$",
+    "flax": r"\.msgpack$",
+    "rust": r"\.ot$",
 }
-_SUFFIX = re.compile(rf"\.({'|'.join(re.escape(end) for ends in _FORMATS.values() for end in ends)})$", re.IGNORECASE)
+_SUFFIX = re.compile(r"\.(onnx\.data\w*|ml(package|modelc)/.*|\w+)$", re.IGNORECASE)
+_CHECKPOINT = re.compile(r"checkpoint-\d+/")  # a state that a training has saved on its way
 _SHARD = re.compile(r"-\d+-of-\d+")
 # Such as fp16, int8, quantized, O3, qint8_avx512, q4f16, Q4_K_M or UD-IQ2_XS, between two separators.
 _PRECISION = re.compile(
@@ -48,7 +50,7 @@ _CHUNK = 1 << 20  # bytes
 class File(msgspec.Struct, frozen=True):
     """A file of a commit. `digest` is the SHA-256 of a file in Git LFS, and the id of the Git blob for any other."""
 
-    path: Annotated[str, Meta(pattern=r"^(?!(.*/)?\.{0,2}(/|$))[^\x00-\x1f]+\Z")]  # cannot leave its directory
+    path: Annotated[str, Meta(pattern=r"(?s)^(?!(.*/)?\.{0,2}(/|\Z))[^\x00]+\Z")]  # cannot leave its directory
     size: Annotated[int, Meta(ge=0)]
     digest: Annotated[str, Meta(pattern=r"^([0-9a-f]{40}|[0-9a-f]{64})\Z")]
 
@@ -96,17 +98,35 @@ def select(files: Sequence[File], patterns: Sequence[str], format: str) -> list[
         return [file for file in files if any(_matches(file, pattern) for pattern in patterns)]
     if not files:
         raise DownloadError(Failure.NO_FILES, "the commit has no files")
-    weights = {file: match[1].lower() for file in files if (match := _SUFFIX.search(file.path))}
-    if not format or not weights:
-        return list(files)
-    suffixes = next((ends for name, ends in _FORMATS.items() if format.lower() in (name, *ends)), ())
-    in_format = [file for file, suffix in weights.items() if suffix in suffixes]
-    if not in_format:
-        raise DownloadError(
-            Failure.NO_FILES, f"no weights have the format {format}; the commit has {_names([*weights])}"
-        )
-    needed = _in_one_precision(in_format)
-    return [file for file in files if file in needed or file not in weights]
+    return (
+        _in_format([file for file in files if not _CHECKPOINT.match(file.path)], format.lower()) if format else [*files]
+    )
+
+
+def _in_format(files: Sequence[File], format: str) -> list[File]:
+    """Return the weights in a format, or with that suffix, and all files that are not weights."""
+    formats = {file: _format_of(file) for file in files}
+    if format in _FORMATS:
+        weights = [file for file in files if formats[file] == format]
+    else:
+        weights = [file for file in files if file.path.lower().endswith(f".{format}")]
+    if not weights:
+        raise DownloadError(Failure.NO_FILES, f"no weights have the format {format}; the commit has {_names(files)}")
+    if format == "safetensors":
+        # A part of a model with its own configuration may exist only for PyTorch. Loaders then read that file.
+        folders = {dirname(file.path) for file in files if basename(file.path) == "config.json"}
+        folders -= {dirname(file.path) for file in weights}
+        weights += [
+            file for file in files if basename(file.path) == "pytorch_model.bin" and dirname(file.path) in folders
+        ]
+    # Some makers publish the weights a second time, as `consolidated`, for their own library.
+    weights = [file for file in weights if not basename(file.path).startswith("consolidated")] or weights
+    needed = _in_one_precision(weights)
+    return [file for file in files if file in needed or not (formats[file] or file.path.lower().endswith(f".{format}"))]
+
+
+def _format_of(file: File) -> str | None:
+    return next((name for name, pattern in _FORMATS.items() if re.search(pattern, file.path, re.IGNORECASE)), None)
 
 
 def _matches(file: File, pattern: str) -> bool:

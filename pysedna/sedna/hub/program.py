@@ -58,6 +58,10 @@ def download(url: ModelUrl, format: str, cache: Cache, directory: Path) -> Repor
     endpoint = os.environ.get("HF_ENDPOINT") or _PUBLIC_HUB
     repository = Repository(endpoint, url.repository, _token(), _log)
     source = digest(repr((endpoint, url.repository, url.patterns or format.lower())))
+    # A kubelet runs init containers again after a reboot. The pod must then keep its commit, whatever the hub says.
+    own = read_listing(_record_of(directory))
+    if own is not None and own.answers(source, url.revision) and all(_is_intact(directory, file) for file in own.files):
+        return Report(own.commit)
     try:
         commit, files = repository.look_up(url.revision)
     except UnreachableError as error:
@@ -69,13 +73,13 @@ def download(url: ModelUrl, format: str, cache: Cache, directory: Path) -> Repor
 
 
 def _use_earlier_download(source: str, revision: str, cache: Cache, directory: Path) -> Report:
-    """Prefer the files that this pod had before its node was restarted, and then the newest ones in the cache."""
+    """Install the newest complete download of a revision that the cache has."""
 
     def fail(file: File, target: BinaryIO) -> None:
         raise DownloadError(Failure.INCOMPLETE, f"{file.path} is damaged")
 
-    for listing in (read_listing(_record_of(directory)), *cache.complete_listings()):
-        if listing is not None and listing.answers(source, revision):
+    for listing in cache.complete_listings():
+        if listing.answers(source, revision):
             try:
                 _install(listing, cache, directory, fail)
                 return Report(listing.commit, is_offline=True)
@@ -86,8 +90,6 @@ def _use_earlier_download(source: str, revision: str, cache: Cache, directory: P
 
 def _install(listing: Listing, cache: Cache, directory: Path, fetch: Callable[[File, BinaryIO], None]) -> None:
     record = _record_of(directory)
-    if read_listing(record) == listing and all(_is_intact(directory, file) for file in listing.files):
-        return
     with cache.lease(listing):
         can_link = _can_link(cache.lock_file, directory)
         if needed := _lacking_bytes(listing, cache, None if can_link else directory):
@@ -109,7 +111,7 @@ def _lacking_bytes(listing: Listing, cache: Cache, copy: Path | None) -> int:
     A model that fills the disk would make the kubelet evict pods, perhaps the worker that still serves. A disk that is
     below the default threshold already must belong to a kubelet with other settings, so all of its space counts.
     """
-    writes = [(cache.directory, cache.missing_bytes(listing))]
+    writes = [(cache.directory, cache.expected_bytes())]
     if copy is not None:
         writes.append((copy.parent, sum(max(0, file.size - size_of(copy / file.path)) for file in listing.files)))
     lacking = 0

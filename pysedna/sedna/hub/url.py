@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
+from pysedna.sedna.hub.outcome import COMMIT
+
 URL_SYNTAX = "hf://ORGANIZATION/NAME[/FILES][:REVISION]"
 _NAME = r"\w(?:[\w.-]{0,94}\w)?"
 _PATTERN = r"[\w*][\w.*+=/-]{0,199}"
@@ -35,6 +37,11 @@ class ModelUrl:
         """The single file or folder that the URL names; empty if it names none or several."""
         is_single = len(self.patterns) == 1 and "*" not in self.patterns[0]
         return self.patterns[0].rstrip("/") if is_single else ""
+
+    @property
+    def is_commit(self) -> bool:
+        """Whether the revision is a commit, which cannot move as a branch or a tag can."""
+        return re.fullmatch(COMMIT, self.revision) is not None
 
     def __str__(self) -> str:
         files = f"/{','.join(self.patterns)}" if self.patterns else ""
