@@ -1416,14 +1416,22 @@ spec:
                     type: array
                     items:
                       description: A Model or Dataset as it was when a run started.
-                        Credentials in the URL are left out.
+                        The URL lacks its credentials, and its query is hashed.
                       type: object
                       properties:
                         kind:
+                          enum:
+                          - Dataset
+                          - Model
                           type: string
                         name:
                           type: string
                         url:
+                          type: string
+                          minLength: 1
+                          description: A path on the node, or an s3, http, https or
+                            hf URL.
+                        queryHash:
                           type: string
                         format:
                           type: string
@@ -5163,14 +5171,22 @@ spec:
                     type: array
                     items:
                       description: A Model or Dataset as it was when a run started.
-                        Credentials in the URL are left out.
+                        The URL lacks its credentials, and its query is hashed.
                       type: object
                       properties:
                         kind:
+                          enum:
+                          - Dataset
+                          - Model
                           type: string
                         name:
                           type: string
                         url:
+                          type: string
+                          minLength: 1
+                          description: A path on the node, or an s3, http, https or
+                            hf URL.
+                        queryHash:
                           type: string
                         format:
                           type: string
@@ -5614,14 +5630,22 @@ spec:
                     type: array
                     items:
                       description: A Model or Dataset as it was when a run started.
-                        Credentials in the URL are left out.
+                        The URL lacks its credentials, and its query is hashed.
                       type: object
                       properties:
                         kind:
+                          enum:
+                          - Dataset
+                          - Model
                           type: string
                         name:
                           type: string
                         url:
+                          type: string
+                          minLength: 1
+                          description: A path on the node, or an s3, http, https or
+                            hf URL.
+                        queryHash:
                           type: string
                         format:
                           type: string

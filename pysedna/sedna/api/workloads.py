@@ -9,7 +9,7 @@ from typing import Annotated, Literal, TypeAlias
 
 from msgspec import Meta
 
-from pysedna.sedna.api.common import Base, Condition, Count, Int64, OpenObject, Time, Worker
+from pysedna.sedna.api.common import Base, Condition, Count, Int64, OpenObject, Time, Url, Worker
 
 MOST_PODS = 1000  # of one job: each has its own name and is compared in every reconcile
 
@@ -87,11 +87,12 @@ class DownloadedModel(Base, frozen=True, kw_only=True):
 
 
 class RunInput(Base, frozen=True, kw_only=True):
-    """A Model or Dataset as it was when a run started. Credentials in the URL are left out."""
+    """A Model or Dataset as it was when a run started. The URL lacks its credentials, and its query is hashed."""
 
-    kind: str
+    kind: Literal["Model", "Dataset"]
     name: str
-    url: str
+    url: Url
+    query_hash: str | None = None
     format: str | None = None
     credential_name: str | None = None
     node_name: str | None = None

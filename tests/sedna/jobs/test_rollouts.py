@@ -66,6 +66,15 @@ class Scene:
         name = self.pods()[pod]["spec"]["initContainers"][0]["name"]
         self.set_status(pod, initContainerStatuses=[{"name": name, **states}])
 
+    def reject_pods(self, monkeypatch: pytest.MonkeyPatch, containing: bytes) -> None:
+        def admit(request: Any, timeout: Any) -> bytes:
+            if request.info.kind == "Pod" and containing in (request.body or b""):
+                raise ForbiddenError("violates a policy")
+            return call(request, timeout)
+
+        call = self.manager.client.call
+        monkeypatch.setattr(self.manager.client, "call", admit)
+
     def lose_all_pods(self) -> None:
         for name in self.pods():
             self.cluster.stop_pod(name)
@@ -175,6 +184,28 @@ def test_a_download_pod_fits_beside_the_old_worker() -> None:
     assert [container["resources"] for container in spec["initContainers"] + spec["containers"]] == [small] * 2
 
 
+def test_another_edit_during_a_stalled_rolling_update_does_not_stop_the_last_good_pod() -> None:
+    scene = Scene("FeatureExtractionService", "https://host/old.pb")
+    (old,) = scene.pods().values()
+    scene.edit("model", url="https://host/typo.pb")
+    scene.cluster.create({**old, "metadata": {"name": "old", "namespace": "ns", "labels": old["metadata"]["labels"]}})
+    scene.cluster.patch(scene.kind, "job", {"spec": {"template": {"spec": {"hostNetwork": True}}}})
+    scene.work()
+    assert "Recreate" not in str(scene.cluster.all(world.DEPLOYMENT))
+    assert scene.downloads()
+
+
+@pytest.mark.parametrize(("rejected", "expected"), [(b"128Mi", "Downloading"), (b"Mi", "WorkerRejected")])
+def test_a_download_pod_has_the_resources_of_the_worker_if_smaller_ones_are_rejected(
+    monkeypatch: pytest.MonkeyPatch, rejected: bytes, expected: str
+) -> None:
+    worker = make.container(resources={"limits": {"memory": "512Mi"}})
+    scene = Scene("FeatureExtractionService", template=make.template(containers=[worker], hostNetwork=True))
+    scene.reject_pods(monkeypatch, rejected)
+    scene.edit("model", url=NEW)
+    assert (scene.status()["reason"], len(scene.downloads())) == (expected, expected == "Downloading")
+
+
 def test_a_job_that_is_not_allowed_gets_no_download_pod() -> None:
     scene = Scene("JointInferenceService")
     edit = {"edgeWorker": {"template": {"spec": {"serviceAccountName": "pysedna-manager"}}}}
@@ -186,14 +217,8 @@ def test_a_job_that_is_not_allowed_gets_no_download_pod() -> None:
 def test_a_deployment_gives_up_the_cache_when_a_policy_begins_to_reject_its_pods(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    def reject_host_paths(request: Any, timeout: Any) -> bytes:
-        if request.info.kind == "Pod" and b"hostPath" in (request.body or b""):
-            raise ForbiddenError("violates PodSecurity")
-        return call(request, timeout)
-
     scene = Scene("FeatureExtractionService")
-    call = scene.manager.client.call
-    monkeypatch.setattr(scene.manager.client, "call", reject_host_paths)
+    scene.reject_pods(monkeypatch, b"hostPath")
     monkeypatch.setattr(scene.cluster, "run_deployments", lambda: False)
     failure = {"type": "ReplicaFailure", "status": "True", "reason": "FailedCreate", "message": "violates PodSecurity"}
     status = {"conditions": [failure], "replicas": 0, "updatedReplicas": 0, "readyReplicas": 0, "availableReplicas": 0}
@@ -240,6 +265,31 @@ def test_the_record_of_a_run_has_no_credentials_and_new_ones_reach_new_pods() ->
     scene.lose_all_pods()
     scene.edit("model", url="https://me:second@host/m.pb")
     assert scene.urls("job") == {"https://me:second@host/m.pb"}
+
+
+def test_a_run_outlasts_its_model() -> None:
+    scene = Scene("VideoAnalyticsJob")
+    scene.lose_all_pods()
+    scene.cluster.delete(world.MODEL, "model")
+    scene.work()
+    assert scene.urls("job") == {OLD}
+
+
+@pytest.mark.parametrize("new", ["https://host/get?version=2", "https://host/other?version=1"])
+def test_a_run_whose_record_lacks_a_part_of_the_url_waits_until_that_url_is_restored(new: str) -> None:
+    scene = Scene("VideoAnalyticsJob", old := "https://host/get?version=1")
+    scene.lose_all_pods()
+    scene.edit("model", url=new)
+    assert (scene.status()["reason"], scene.pods()) == ("InputsChanged", {})
+    scene.edit("model", url=old)
+    assert scene.urls("job") == {old}
+
+
+def test_a_pod_that_has_got_another_commit_than_its_run_is_replaced() -> None:
+    scene = Scene("VideoAnalyticsJob")
+    scene.set_download("job-videoanalytics-1", state=succeeded(f"commit {COMMIT}"))
+    scene.set_download("job-videoanalytics-0", state=succeeded(f"commit {'d1' * 20}"))
+    assert (scene.urls("job-videoanalytics-0"), scene.urls("job-videoanalytics-1")) == ({f"{OLD}:{COMMIT}"}, {OLD})
 
 
 def test_a_job_that_has_not_started_takes_the_corrected_model() -> None:

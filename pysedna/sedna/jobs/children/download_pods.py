@@ -26,10 +26,17 @@ _INHERITED = (
 )
 
 
-def download_pod(job: Job[Any], workload: Workload, storage: Storage, node: str) -> dict[str, Any]:
-    """Return the pod for a worker that has downloads. Without a `node`, it is scheduled where the worker could be."""
+def download_pod(
+    job: Job[Any], workload: Workload, storage: Storage, node: str, *, is_small: bool = False
+) -> dict[str, Any]:
+    """Return the pod for a worker that has downloads.
+
+    :param node: if it is empty, the pod is scheduled where the worker could be.
+    :param is_small: request less CPU and memory than the worker, which a LimitRange may forbid.
+    """
     spec, user = workload.template["spec"], cache_user(job, workload.worker)
-    downloads = [with_small_resources(for_worker(each, spec, user)) for each in storage.init_containers]
+    downloads = [for_worker(each, spec, user) for each in storage.init_containers]
+    downloads = [*map(with_small_resources, downloads)] if is_small else downloads
     mounted = {mount["name"] for download in downloads for mount in download["volumeMounts"]}
     # A pod needs a container besides its init containers. Nothing depends on its result.
     like = ("image", "imagePullPolicy", "securityContext", "resources")

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from informers import Object
-from pysedna.sedna.hub import TOKEN, Failure, Report
+from pysedna.sedna.hub import TOKEN, Failure, Report, parse
 from pysedna.sedna.jobs.children.environment import literal, merge_variables, secret_variable
 from pysedna.sedna.jobs.children.problems import (
     DOWNLOAD_FAILED,
@@ -101,10 +101,27 @@ def downloaded_commits(pod: Object) -> dict[str, Report]:
     """Return for each `hf://` URL that a pod has downloaded which commit the pod has got."""
     containers = (pod.get("spec") or {}).get("initContainers") or ()
     urls = {container.get("name"): container["args"][0] for container in containers if container.get("args")}
+    return {urls[name]: report for name, report in _reports(pod).items() if name in urls}
+
+
+def has_other_commit(pod: Object, manifest: Mapping[str, Any]) -> bool:
+    """Whether a pod has downloaded another commit than the one that the URL in the desired manifest names.
+
+    The first pods of a run ask the hub on their own, so a branch can move between two of them.
+    """
+    reports = _reports(pod)
+    return any(
+        (url := parse(container["args"][0])) is not None and url.is_commit and url.revision != report.commit
+        for container in manifest["spec"].get("initContainers") or ()
+        if (report := reports.get(container.get("name"))) is not None and container.get("args")
+    )
+
+
+def _reports(pod: Object) -> dict[str | None, Report]:
+    """Return the reports of the downloads that have succeeded, by the names of their containers."""
     return {
-        urls[status["name"]]: report
-        for status in (pod.get("status") or {}).get("initContainerStatuses") or ()
-        if is_hub_download(status) and status["name"] in urls
+        status["name"]: report
+        for status in filter(is_hub_download, (pod.get("status") or {}).get("initContainerStatuses") or ())
         if (ended := (status.get("state") or {}).get("terminated")) and not ended.get("exitCode")
         if (report := Report.parse(str(ended.get("message"))))
     }

@@ -10,6 +10,7 @@ import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import Any, Generic, NamedTuple, TypeVar
 from weakref import WeakKeyDictionary
 
@@ -138,7 +139,8 @@ class JobReconciler(Generic[S]):
             self._report_invalid(seen, job, now, context)
             return None
         stored = self._snapshot(job, now, context)
-        snapshot = rollouts.with_rollout(_with_admitted_cache(take_over(stored), context))
+        dry_run = partial(_dry_run, context)
+        snapshot = rollouts.with_rollout(rollouts.with_admitted_cache(take_over(stored), dry_run), dry_run)
         self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in edge_nodes(snapshot)})
 
         plan = self._lifecycle.plan(snapshot)
@@ -298,21 +300,13 @@ class JobReconciler(Generic[S]):
             )
 
 
-def _with_admitted_cache(snapshot: JobSnapshot, context: Context) -> JobSnapshot:
-    """Return the snapshot without the node's cache if mounting the cache changes the API server's answer to a pod."""
-
-    def rejection(pod: Mapping[str, Any]) -> str | None:
-        try:
-            context.client.resource(POD).create(pod, dry_run=True)
-        except ApiError as error:
-            return error.message
-        return None
-
-    if (probes := rollouts.cache_probes(snapshot)) is None:
-        return snapshot
-    with_cache, without_cache = probes
-    answer = rejection(with_cache)
-    return snapshot if answer is None or answer == rejection(without_cache) else rollouts.without_node_cache(snapshot)
+def _dry_run(context: Context, pod: Mapping[str, Any]) -> str | None:
+    """Return why the API server would reject a pod, or None if it would accept the pod."""
+    try:
+        context.client.resource(POD).create(pod, dry_run=True)
+    except ApiError as error:
+        return error.message
+    return None
 
 
 def _write_problem(children: Children, absent: Sequence[tuple[GroupVersionKind, str]], job: Job[Any]) -> Problem | None:

@@ -11,33 +11,36 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
 import msgspec
-from msgspec import structs
 
 from informers import Object
 from informers.kinds import DEPLOYMENT, POD
+from informers.redaction import REDACTED
 from informers.support import redact_url
 from pysedna.sedna import hub
 from pysedna.sedna.api import Dataset, Model
+from pysedna.sedna.api.common import API_VERSION
 from pysedna.sedna.api.workloads import DownloadedModel, RunInput, RunInputs
 from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.hub_downloads import downloaded_commits
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import node_name
 from pysedna.sedna.jobs.children.problems import AWAY_FROM_DATASET, INPUTS_CHANGED, Problem, combine
-from pysedna.sedna.jobs.children.references import ResolvedReferences
+from pysedna.sedna.jobs.children.references import ResolvedReferences, read_dataset, read_model, references
 from pysedna.sedna.jobs.children.storage import is_on_hub
 from pysedna.sedna.jobs.children.worker import Input
 from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
 
-_LOCATION = ("url", "format", "credential_name", "node_name")
-_Locations = dict[str, dict[str, str | None]]  # those fields of each spec, by a key such as "Model small"
+_FIELDS = {"Model": ("url", "format", "credential_name"), "Dataset": ("url", "format", "credential_name", "node_name")}
+_JSON_NAMES = {"url": "url", "format": "format", "credential_name": "credentialName", "node_name": "nodeName"}
+_Location = dict[str, str | None]  # those fields of a spec
+_Locations = dict[str, _Location]  # by a key such as "Model small"
 
 
 def with_inputs(snapshot: JobSnapshot) -> JobSnapshot:
@@ -81,51 +84,78 @@ def downloaded_models(pods: Iterable[Object], kind: str) -> list[dict[str, Any]]
 
 def _keep_inputs(snapshot: JobSnapshot, first: Workload) -> JobSnapshot:
     """Replace the locations of Models and Datasets by those with which the run has started."""
-    found, every = snapshot.references, [input_ for workload in snapshot.workloads for input_ in workload.worker.inputs]
-    current, in_job = _locations(every, found), _recorded_in_job(snapshot.job, first.spec_hash)
-    commits = {key: entry.commit for key, entry in in_job.items() if entry.commit}
-    # If only the credentials in a URL differ from the job's record, which lacks them, the current ones are used.
-    recorded = {
-        key: location
-        for key, now in current.items()
-        if key in in_job and (location := {field: getattr(in_job[key], field) for field in now}) != _redacted(now)
-    }
-    reported: dict[str | None, str] = {}
-    for pod in snapshot.observed.of(POD).values():
-        if labels.spec_hash_of(pod, snapshot.job.kind) == first.spec_hash and pod.deletion_timestamp is None:
-            reported = {url: report.commit for url, report in downloaded_commits(pod).items()} | reported
-            with suppress(msgspec.DecodeError):  # an adopted pod has no record
-                recorded |= msgspec.json.decode(pod.annotations.get(labels.INPUTS, ""), type=_Locations)
-    changed = {key: old for key, now in current.items() if (old := {**now, **recorded.get(key, {})}) != now}
-
-    def as_started(kind: str, objects: Mapping[str, Any]) -> dict[str, Any]:
-        kept = dict(objects)
-        for name, obj in objects.items():
-            if old := changed.get(f"{kind} {name}"):
-                fields = {field: old.get(field) for field in current[f"{kind} {name}"]}
-                kept[name] = structs.replace(obj, spec=structs.replace(obj.spec, **fields))
-        return kept
-
-    found = replace(found, models=as_started("Model", found.models), datasets=as_started("Dataset", found.datasets))
+    job, found = snapshot.job, snapshot.references
+    every = [input_ for workload in snapshot.workloads for input_ in workload.worker.inputs]
+    pods = [
+        pod
+        for pod in snapshot.observed.of(POD).values()
+        if labels.spec_hash_of(pod, job.kind) == first.spec_hash and pod.deletion_timestamp is None
+    ]
+    current, in_job, in_pods = _locations(every, found), _recorded_in_job(job, first.spec_hash), _recorded_in_pods(pods)
+    started = {**current, **{key: _restored(entry, current.get(key)) for key, entry in in_job.items()}, **in_pods}
+    changed = [key for key, location in started.items() if location != current.get(key)]
+    reported = {url: report.commit for pod in reversed(pods) for url, report in downloaded_commits(pod).items()}
+    for key, location in started.items():
+        if location is not None:
+            commit = (in_job[key].commit if key in in_job else None) or reported.get(str(location.get("url")))
+            in_job[key] = _entry(key, location, commit)
+    known = {key: location for key, location in started.items() if location is not None}
+    for key, location in started.items():
+        if key in changed or in_job[key].commit:
+            found = _with_object(found, key, location, in_job[key].commit)
     # The Dataset of a trainer must outlast its pod. Only the first pod records all, or the size would be quadratic.
     workloads = [
-        _record(workload, _locations(every if workload is first else workload.worker.inputs, found))
+        _record(
+            workload,
+            known if workload is first else {key: known[key] for key in _keys(workload.worker.inputs) if key in known},
+        )
         for workload in snapshot.workloads
     ]
     message = f"changed since the run started: {', '.join(changed)}; to use the change, create the job again"
-    outdated = Problem(INPUTS_CHANGED, message) if changed else None
-    started = _locations(every, found)
-    commits = {
-        key: reported[location["url"]] for key, location in started.items() if location["url"] in reported
-    } | commits
-    in_job |= {key: _entry(key, location, commits.get(key)) for key, location in started.items()}
-    record = (
-        msgspec.to_builtins(RunInputs(spec_hash=first.spec_hash, objects=list(in_job.values()))) if in_job else None
+    record = RunInputs(spec_hash=first.spec_hash, objects=list(in_job.values()))
+    return replace(
+        snapshot,
+        workloads=workloads,
+        references=found,
+        outdated=Problem(INPUTS_CHANGED, message) if changed else None,
+        run_inputs=msgspec.to_builtins(record) if in_job else None,
     )
-    found = replace(
-        found, models={name: _pinned(model, commits.get(f"Model {name}")) for name, model in found.models.items()}
+
+
+def _with_object(
+    found: ResolvedReferences, key: str, location: _Location | None, commit: str | None
+) -> ResolvedReferences:
+    """Return the references with a Model or Dataset as it was. A commit replaces the revision, which may have moved."""
+    kind, name = key.split(" ", 1)
+    obj: Any = Problem(
+        INPUTS_CHANGED,
+        f"{key} has changed, and the job's record lacks the credentials or the query of the earlier URL: "
+        "restore that URL, or create the job again",
     )
-    return replace(snapshot, workloads=workloads, references=found, outdated=outdated, run_inputs=record)
+    if location is not None:
+        spec = dict(location)
+        if commit is not None and (url := hub.parse(str(spec["url"]))) is not None:
+            spec["url"] = str(replace(url, revision=commit))
+        manifest = {"metadata": {"name": name}, "spec": {_JSON_NAMES[field]: value for field, value in spec.items()}}
+        obj = (read_model if kind == "Model" else read_dataset)(
+            Object.from_dict({**manifest, "apiVersion": API_VERSION, "kind": kind})
+        )
+    if kind == "Model":
+        return replace(found, models={**found.models, name: obj})
+    return replace(found, datasets={**found.datasets, name: obj})
+
+
+def _recorded_in_pods(pods: Iterable[Object]) -> _Locations:
+    recorded = _Locations()
+    for pod in pods:
+        with suppress(msgspec.DecodeError):  # an adopted pod has no record
+            recorded |= msgspec.json.decode(pod.annotations.get(labels.INPUTS, ""), type=_Locations)
+    # Anyone who may edit a pod can edit its record.
+    return {key: location for key, location in recorded.items() if _is_valid(key, location)}
+
+
+def _is_valid(key: str, location: _Location) -> bool:
+    return " " in key and tuple(location) == _FIELDS.get(key.split(" ")[0]) and bool(location["url"])
 
 
 def _recorded_in_job(job: Job[Any], spec_hash: str) -> dict[str, RunInput]:
@@ -137,27 +167,36 @@ def _recorded_in_job(job: Job[Any], spec_hash: str) -> dict[str, RunInput]:
     return {f"{entry.kind} {entry.name}": entry for entry in record.objects} if record.spec_hash == spec_hash else {}
 
 
-def _entry(key: str, location: Mapping[str, str | None], commit: str | None) -> RunInput:
-    kind, name = key.split(" ")
-    return RunInput(kind=kind, name=name, commit=commit, **_redacted(location))
+def _entry(key: str, location: _Location, commit: str | None) -> RunInput:
+    """Return the job's record of a location. The query may hold a signature or choose the file, so its hash is kept."""
+    kind, name = key.split(" ", 1)
+    fields: dict[str, Any] = dict(location)
+    if not fields["url"].startswith("/"):
+        query = fields["url"].partition("?")[2]
+        fields |= {"url": redact_url(fields["url"]), "query_hash": labels.spec_hash(query) if query else None}
+    fields |= {"kind": kind, "name": name, "commit": commit}
+    return RunInput(**fields)
 
 
-def _redacted(location: Mapping[str, str | None]) -> dict[str, Any]:
-    url = str(location["url"])
-    return {**location, "url": url if url.startswith("/") else redact_url(url)}
+def _restored(entry: RunInput, now: _Location | None) -> _Location | None:
+    """Return the location in the job's record; None if the record lacks a part of the URL that the object has lost."""
+    location = {field: getattr(entry, field) for field in _FIELDS[entry.kind]}
+    if REDACTED not in entry.url:
+        return location
+    current = _entry(f"{entry.kind} {entry.name}", now, None) if now is not None else None
+    if now is None or current is None or (current.url, current.query_hash) != (entry.url, entry.query_hash):
+        return None
+    return {**location, "url": now["url"]}  # perhaps with a new password
 
 
-def _pinned(model: Model | Problem, commit: str | None) -> Model | Problem:
-    """Return a Model on a hub with a commit instead of its revision, so that a branch cannot move during the run."""
-    if commit is None or isinstance(model, Problem) or (url := hub.parse(model.spec.url)) is None:
-        return model
-    return structs.replace(model, spec=structs.replace(model.spec, url=str(replace(url, revision=commit))))
+def _keys(inputs: Iterable[Input]) -> list[str]:
+    return [f"{kind.kind} {name}" for kind, name in references(inputs) if kind.kind in _FIELDS]
 
 
 def _locations(inputs: Iterable[Input], found: ResolvedReferences) -> _Locations:
     return {
         f"{type(obj).__name__} {obj.metadata.name}": {
-            field: getattr(obj.spec, field) for field in _LOCATION if hasattr(obj.spec, field)
+            field: getattr(obj.spec, field) for field in _FIELDS[type(obj).__name__]
         }
         for input_ in inputs
         for obj in (found.models.get(input_.model or ""), found.datasets.get(input_.dataset or ""))

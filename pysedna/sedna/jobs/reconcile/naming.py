@@ -14,6 +14,7 @@ from informers import GroupVersionKind, Object
 from informers.kinds import AUTOSCALER, DEPLOYMENT, POD, SERVICE
 from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.exclusive import lacks_room
+from pysedna.sedna.jobs.children.hub_downloads import has_other_commit
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.pod_state import PodState, may_run, pod_state
 from pysedna.sedna.jobs.children.problems import Problem
@@ -113,6 +114,7 @@ def _is_current(pod: Object, manifest: Mapping[str, Any], job: Job[Any]) -> bool
         labels.spec_hash_of(pod, job.kind) == _hash(manifest, job)
         and labels.is_selected(pod, job, manifest["metadata"]["labels"][labels.type_label(job.kind)])
         and not (pod.deletion_timestamp is None and pod_state(pod) is PodState.STOPPING)
+        and not has_other_commit(pod, manifest)
     )
 
 

@@ -1,4 +1,4 @@
-"""Keeps an old worker running until the model of its successor is on the node. Pure.
+"""Keeps an old worker running until the model of its successor is on the node. Pure, apart from dry runs.
 
 Many workers have to stop before their successors start, because both would need the same camera, port or GPU. The
 successor downloads its model in an init container. If the model cannot be downloaded, nothing would serve any more.
@@ -12,9 +12,9 @@ Whether a worker is held never depends on its health. Otherwise a crash or a reb
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from informers import Object
 from informers.kinds import DEPLOYMENT, POD
@@ -22,67 +22,89 @@ from informers.objects import failure_message, unix_time
 from pysedna.sedna.jobs.children import deployments, labels
 from pysedna.sedna.jobs.children.download_pods import download_pod, has_downloaded, node_constraints
 from pysedna.sedna.jobs.children.exclusive import lacks_room
-from pysedna.sedna.jobs.children.hub_downloads import uses_node_cache
+from pysedna.sedna.jobs.children.hub_downloads import is_hub_download
 from pysedna.sedna.jobs.children.pod_state import is_active, node_name, pending_message, pod_problem
-from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, DOWNLOADING, Problem, combine
+from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, DOWNLOADING, REJECTED, Problem, combine
 from pysedna.sedna.jobs.children.references import storage_of
 from pysedna.sedna.jobs.children.storage import Storage
 from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.inputs import models_hash
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Rollout
 
-RETRY_SECONDS = 60.0  # until a download pod that the kubelet has rejected or evicted is replaced
+RETRY_SECONDS = 60.0  # until a download pod that was rejected or evicted is tried again
+
+DryRun = Callable[[Mapping[str, Any]], str | None]
+"""Returns why the API server would reject a pod, or None if it would accept the pod."""
 
 
-def with_rollout(snapshot: JobSnapshot) -> JobSnapshot:
-    """Return the snapshot with the workers that are held, and with the pods that download for their successors."""
-    observed, now = snapshot.observed, unix_time(snapshot.now, 0.0)
-    desired: dict[str, Mapping[str, Any]] = {}
-    held: dict[str, Problem] = {}
-    retries: list[float] = []
-    for workload, storage in _downloading(snapshot):
-        if not _must_download_first(workload, storage, snapshot):
-            continue
-        waits = []
-        for node in _nodes(workload, snapshot):
-            manifest = download_pod(snapshot.job, workload, storage, node)
-            name = manifest["metadata"]["name"]
-            pod = observed.download_pods.get(name)
-            desired[name] = manifest if pod is None else pod
-            if pod is not None and has_downloaded(pod):
-                continue
-            waits.append(_wait_reason(name, pod))
-            if pod is not None and pod.uid in observed.ended:
-                if (left := observed.ended[pod.uid] + RETRY_SECONDS - now) > 0:
-                    retries.append(left)
-                else:
-                    del desired[name]  # the event of its deletion causes the reconcile that creates it again
-        if problem := combine(sorted(waits, key=lambda wait: wait.reason == DOWNLOADING)):
-            verb = "is being downloaded" if problem.reason == DOWNLOADING else "cannot be downloaded"
-            message = f"the new model {verb}, so the old worker is kept: {problem.message}"
-            held[workload.name] = Problem(problem.reason, message)
-    return replace(snapshot, rollout=Rollout(held, desired, min(retries, default=None)))
+def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
+    """Return the snapshot without the node's cache if mounting the cache changes the API server's answer to a pod.
 
-
-def cache_probes(snapshot: JobSnapshot) -> tuple[dict[str, Any], dict[str, Any]] | None:
-    """Return two pods that differ only in whether they mount the node's cache, if the job may need such a pod now.
-
-    Pod Security and other policies forbid host paths in many namespaces. Only a dry run of these pods can tell.
+    Pod Security and other policies forbid host paths in many namespaces. Only a dry run can tell.
     """
-    private = without_node_cache(snapshot).references
-    for workload, storage in _downloading(snapshot):
-        if _is_cached(storage) and not _is_settled(workload, snapshot):
-            other = storage_of(workload.worker.inputs, private)
-            assert not isinstance(other, Problem)
-            probe = replace(workload, spec_hash="")  # so that no real pod has the same name
-            return download_pod(snapshot.job, probe, storage, ""), download_pod(snapshot.job, probe, other, "")
-    return None
-
-
-def without_node_cache(snapshot: JobSnapshot) -> JobSnapshot:
-    """Return the snapshot of a job whose pods each download their own copy of a model."""
     found = snapshot.references
-    return replace(snapshot, references=replace(found, hub_downloads=replace(found.hub_downloads, namespace=None)))
+    private = replace(found, hub_downloads=replace(found.hub_downloads, namespace=None))
+    for workload, storage in _downloading(snapshot):
+        other = storage_of(workload.worker.inputs, private)
+        if other != storage and not isinstance(other, Problem) and not _is_settled(workload, snapshot):
+            probe = replace(workload, spec_hash="")  # so that no real pod has the same name
+            answer = dry_run(download_pod(snapshot.job, probe, storage, ""))
+            if answer is not None and answer != dry_run(download_pod(snapshot.job, probe, other, "")):
+                return replace(snapshot, references=private)
+            break
+    return snapshot
+
+
+def with_rollout(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
+    """Return the snapshot with the workers that are held, and with the pods that download for their successors."""
+    steps = {
+        workload.name: [_step(workload, storage, node, snapshot, dry_run) for node in _nodes(workload, snapshot)]
+        for workload, storage in _downloading(snapshot)
+        if _must_download_first(workload, storage, snapshot)
+    }
+    every = [step for each in steps.values() for step in each]
+    rollout = Rollout(
+        held={name: problem for name, each in steps.items() if (problem := _hold_reason(each))},
+        download_pods={step.pod["metadata"]["name"]: step.pod for step in every if step.pod is not None},
+        requeue_after=min((step.retry_after for step in every if step.retry_after is not None), default=None),
+    )
+    return replace(snapshot, rollout=rollout)
+
+
+class _Step(NamedTuple):
+    """The download on one node: the desired pod, why the worker still waits, and the seconds until the next attempt."""
+
+    pod: Mapping[str, Any] | None
+    wait: Problem | None = None
+    retry_after: float | None = None
+
+
+def _step(workload: Workload, storage: Storage, node: str, snapshot: JobSnapshot, dry_run: DryRun) -> _Step:
+    small, full = (download_pod(snapshot.job, workload, storage, node, is_small=each) for each in (True, False))
+    name, observed = small["metadata"]["name"], snapshot.observed
+    downloading = Problem(DOWNLOADING, f"see the log of pod {name}")
+    if (pod := observed.download_pods.get(name)) is None:
+        if (rejection := dry_run(small)) is None:
+            return _Step(small, downloading)
+        if full != small and dry_run(full) is None:
+            return _Step(full, downloading)
+        return _Step(None, Problem(REJECTED, f"cannot create Pod {name}: {rejection}"), RETRY_SECONDS)
+    if has_downloaded(pod):
+        return _Step(pod)
+    if pod.uid in observed.ended:
+        failed = Problem(DOWNLOAD_FAILED, f"{failure_message(pod)}; it is replaced after {RETRY_SECONDS:g} s")
+        left = observed.ended[pod.uid] + RETRY_SECONDS - unix_time(snapshot.now, 0.0)
+        # A pod that is not desired is deleted, and that event causes the reconcile that creates it again.
+        return _Step(pod, failed, left) if left > 0 else _Step(None, failed)
+    return _Step(pod, pod_problem(pod) or Problem(DOWNLOADING, pending_message(pod) or downloading.message))
+
+
+def _hold_reason(steps: Sequence[_Step]) -> Problem | None:
+    problem = combine(sorted((step.wait for step in steps if step.wait), key=lambda wait: wait.reason == DOWNLOADING))
+    if problem is None:
+        return None
+    verb = "is being downloaded" if problem.reason == DOWNLOADING else "cannot be downloaded"
+    return Problem(problem.reason, f"the new model {verb}, so the old worker is kept: {problem.message}")
 
 
 def _downloading(snapshot: JobSnapshot) -> Iterator[tuple[Workload, Storage]]:
@@ -92,10 +114,6 @@ def _downloading(snapshot: JobSnapshot) -> Iterator[tuple[Workload, Storage]]:
             storage = storage_of(workload.worker.inputs, snapshot.references)
             if not isinstance(storage, Problem) and storage.init_containers:
                 yield workload, storage
-
-
-def _is_cached(storage: Storage) -> bool:
-    return uses_node_cache({"volumes": storage.volumes})
 
 
 def _is_settled(workload: Workload, snapshot: JobSnapshot) -> bool:
@@ -114,10 +132,13 @@ def _has_failed(pod: Object) -> bool:
 def _must_download_first(workload: Workload, storage: Storage, snapshot: JobSnapshot) -> bool:
     """Whether an old worker is about to be stopped, and a download ahead of that is of any use.
 
-    It is of use if the worker gets another Model, and also if the node has a cache, because a branch may have moved.
+    It is of use if the worker gets another Model. For a model on a hub it always is, because a branch may have moved,
+    and because the template says how to reach the hub.
     """
     models = {models_hash(old) for old in _hashes_to_stop(workload, snapshot) - {workload.spec_hash}} - {""}
-    return bool(models if _is_cached(storage) else models - {models_hash(workload.spec_hash)})
+    return bool(
+        models if any(map(is_hub_download, storage.init_containers)) else models - {models_hash(workload.spec_hash)}
+    )
 
 
 def _hashes_to_stop(workload: Workload, snapshot: JobSnapshot) -> set[str]:
@@ -135,7 +156,7 @@ def _hashes_to_stop(workload: Workload, snapshot: JobSnapshot) -> set[str]:
         return set()
     if (current := deployments.template_hash(live, job.kind)) != workload.spec_hash:
         stops_first = workload.is_recreated(job) or deployments.max_unavailable(live, replicas) > 0
-        return {current} if stops_first else set()
+        return {current, *running} if stops_first else set()
     # A rolling update changes to Recreate if the node has no room for the new pod: see `naming`.
     is_stuck = any(labels.spec_hash_of(pod, job.kind) == current and lacks_room(pod) for pod in pods)
     return running if is_stuck and not deployments.is_recreated(live) else set()
@@ -149,10 +170,3 @@ def _nodes(workload: Workload, snapshot: JobSnapshot) -> list[str]:
     pods = filter(is_active, snapshot.observed.pods_of(workload, snapshot.job))
     staying = {node_name(pod) for pod in pods if node_constraints(pod.to_dict()["spec"]) == node_constraints(spec)}
     return sorted(staying - {""}) or [""]
-
-
-def _wait_reason(name: str, pod: Object | None) -> Problem:
-    if pod is not None and _has_failed(pod):
-        return Problem(DOWNLOAD_FAILED, f"{failure_message(pod)}; it is replaced after {RETRY_SECONDS:g} s")
-    pending = pending_message(pod) if pod is not None else ""
-    return (pod is not None and pod_problem(pod)) or Problem(DOWNLOADING, pending or f"see the log of pod {name}")
