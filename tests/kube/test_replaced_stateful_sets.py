@@ -511,8 +511,10 @@ def test_held_pods_in_another_namespace_go_with_their_owner_only_after_a_cascade
     owner = App(
         plane.client, plane.client.resource("v1", "Namespace").create({"metadata": {"generateName": "a-"}}).name
     )
-    eventually(lambda: step(manifest(replicas=1)) and pods(), "the pod exists", interval=0.1)
-    replaced = manifest(replicas=1, podManagementPolicy="Parallel")
+    # With the same selector, the two StatefulSets would take each other's revisions, and replace each other's pods.
+    apart: dict[str, Any] = {"replicas": 1, "labels": {"app": "b"}, "selector": {"matchLabels": {"app": "b"}}}
+    eventually(lambda: step(manifest(**apart)) and pods(), "the pod exists", interval=0.1)
+    replaced = manifest(**apart, podManagementPolicy="Parallel")
     eventually(lambda: (stored := step(replaced)) is None or stored.deletion_timestamp, "it is deleted", interval=0.1)
     eventually(lambda: len(db.all(STATEFUL_SET)) == 1, "the StatefulSet is gone")
     owner.client.resource(APP).delete(owner.key)
