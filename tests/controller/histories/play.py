@@ -33,6 +33,7 @@ CONTROLLERS = ("garbage-collector-controller", "ttl-after-finished-controller")
 _STEPS = 50
 _MEAN_PAUSE = 0.12  # seconds between two steps
 _AWAITING = "ObjectReconciler._awaiting"  # keeps an App for 300 s if the creation of a far child may still land
+_OWN_WRITES = "OwnVersions._successors"  # is bounded; keeps the version of a write whose event a relist has skipped
 
 
 class History:
@@ -131,7 +132,7 @@ class History:
             for holder in holders(replica.manager, is_trace)
             if holder != _AWAITING or replica.name not in self._network.unanswered_far
         }
-        return [f"remembered: a deleted object in {holder}" for holder in sorted(found)]
+        return [f"remembered: a deleted object in {holder}" for holder in sorted(found - {_OWN_WRITES})]
 
 
 def play_seeds(
