@@ -75,7 +75,7 @@ def node_constraints(pod_spec: Mapping[str, Any]) -> dict[str, Any]:
 
 def is_download_pod(pod: Object, kind: str) -> bool:
     """Whether a pod of a job of this kind only downloads, and is not a worker."""
-    return pod.labels.get(labels.type_label(kind)) == WORKER_TYPE
+    return labels.worker_of(pod.labels, kind)[0] == WORKER_TYPE
 
 
 def has_downloaded(pod: Object) -> bool:

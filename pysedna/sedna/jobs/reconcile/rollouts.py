@@ -100,7 +100,8 @@ def _step(workload: Workload, storage: Storage, node: str, snapshot: JobSnapshot
 
 
 def _hold_reason(steps: Sequence[_Step]) -> Problem | None:
-    problem = combine(sorted((step.wait for step in steps if step.wait), key=lambda wait: wait.reason == DOWNLOADING))
+    waits = [step.wait for step in steps if step.wait is not None]
+    problem = combine(sorted(waits, key=lambda wait: wait.reason == DOWNLOADING))  # a failure gives the reason
     if problem is None:
         return None
     verb = "is being downloaded" if problem.reason == DOWNLOADING else "cannot be downloaded"
