@@ -147,7 +147,7 @@ def hub(node: Node) -> Iterator[dict[str, Any]]:
     yield {
         "name": "worker",
         "image": "python:3.13-slim",
-        "command": ["sh", "-c", "cat $MODEL_URL/model.safetensors; exec catatonit -P"],
+        "command": ["sh", "-c", "cat $MODEL_URL/model.safetensors; echo; exec catatonit -P"],
         "env": [{"name": "HF_ENDPOINT", "value": "http://10.0.2.15:8099"}],
     }
     node.host("kubectl delete featureextractionservices --all --all-namespaces --cascade=foreground")
@@ -165,7 +165,9 @@ def serve_from_the_hub(node: Node, namespace: str, pod_spec: dict[str, Any]) -> 
     node.wait(f"--namespace {namespace} fe/features --for condition=Running")
     node.wait(f"--namespace {namespace} fe/features --for 'jsonpath={{.status.models[0].commit}}'")
     (pod,) = node.pods(namespace, "featureextractionservice.sedna.io/worker-type=fe")
-    until(lambda: node.host(f"kubectl logs --namespace {namespace} {pod['metadata']['name']}") == "one", "it has read")
+    until(
+        lambda: node.host(f"kubectl logs --namespace {namespace} {pod['metadata']['name']}") == "one\n", "it has read"
+    )
     return str(pod["metadata"]["name"])
 
 
