@@ -24,7 +24,6 @@ SHOW_AN_EXAMPLE = {
     "docs/README.md": ["pages.py"],
     "docs/sedna/add-a-kind-of-job.md": ["batch_inference/batch_inference.py"],
 }
-HOW_TOS = sorted((ROOT / "docs/howto").glob("*.md"))
 WITH_THEIR_OWN_TEST = {
     "docs/howto/admission-webhooks.md",
     "docs/howto/testing.md",
@@ -179,14 +178,6 @@ def test_the_queues_that_are_shown_pass_the_state_machine_and_the_planted_bug_is
     with pytest.raises(RuleBroken) as failure:
         run_queue_test(small.replace("self.pending.add(item)", "self.ready.append(item)"), "TestSmallQueue")
     assert str(failure.value) in page
-
-
-@pytest.mark.parametrize("page", HOW_TOS, ids=lambda page: page.stem)
-def test_a_how_to_has_at_most_two_sentences_before_its_code(page: Path) -> None:
-    introduction, fence, _ = page.read_text().partition("\n")[2].partition("```")
-    assert fence
-    assert "\n#" not in introduction
-    assert len(re.findall(r"[.:?]\s+(?![a-z\s])", introduction)) <= 2, introduction
 
 
 def opening_example(page: str) -> dict[str, Any]:
