@@ -11,7 +11,7 @@ import urllib3
 
 from informers import Client, InvalidError
 from pysedna import Context, Manager, Owns, TemporaryError
-from pysedna.controller.children.marks import CONTROLLER, ChildId
+from pysedna.controller.children.tracking import CONTROLLER, ChildId
 from pysedna.controller.diff.changes import Change, change_of
 from pysedna.controller.diff.recording import RecordedObject
 from pysedna.testing import BinariesMissingError, ControlPlane, reconcile_once

@@ -5,7 +5,7 @@ One reconcile goes through these steps, which `child_set` drives:
 1. `desired` validates and normalizes the manifests that were passed to `Context.apply_children`.
 2. `order` sorts each stage into waves. A stage starts when the previous one is ready, see `readiness`.
    If a workload stays unready, `causes` asks its pods why.
-3. For each child, `owned` looks up the stored object, `marks` tells whose it is, and `plan` chooses the next write.
+3. For each child, `owned` looks up the stored object, `tracking` tells whose it is, and `plan` chooses the next write.
    `writer` sends it through `client`, and plans again until the child is up to date. If an immutable field changes,
    `replacement` says whether the child may be replaced. `failures` collects the writes that fail.
 4. After the reconcile function, `retention` selects the children that are no longer desired, and `pruner` deletes them.

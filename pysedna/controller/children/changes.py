@@ -16,7 +16,7 @@ from typing import Any
 import msgspec
 
 from informers import Json, Object
-from pysedna.controller.children import fields, marks
+from pysedna.controller.children import fields, tracking
 from pysedna.controller.children.desired import Desired
 
 Path = tuple[str | int, ...]  # such as ("spec", "containers", 0)
@@ -26,14 +26,14 @@ _FEW_PARTS, _MANY_PARTS = 16, 512
 
 
 def record(desired: Desired) -> str:
-    """Return the value of the annotation `marks.PARTS`."""
+    """Return the value of the annotation `tracking.PARTS`."""
     limit = _MANY_PARTS if desired.owns.replace or desired.id.kind in ("Job", "Pod") else _FEW_PARTS
     return " ".join(digest for _, digest in islice(_parts(desired), limit))
 
 
 def unchanged(desired: Desired, stored: Object) -> set[Path]:
     """Return the paths of the parts that are as in the manifest that was last applied. () is the whole content."""
-    digests, paths = set(stored.annotations.get(marks.PARTS, "").split()), set[Path]()
+    digests, paths = set(stored.annotations.get(tracking.PARTS, "").split()), set[Path]()
     for path, digest in _parts(desired):
         if digest in digests or path[:-1] in paths:
             paths.add(path)

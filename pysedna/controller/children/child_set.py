@@ -10,14 +10,13 @@ from itertools import chain
 from informers import Json, KindNotFoundError, Object, to_json
 from informers.objects import from_object
 from informers.support import expect
-from pysedna.controller.children import marks, plan, retention
+from pysedna.controller.children import plan, retention, tracking
 from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.desired import Address, Desired, addresses, desired, references
 from pysedna.controller.children.failures import WriteFailures
 from pysedna.controller.children.handed_over import find_handed_over
 from pysedna.controller.children.kinds import SPECIAL_KINDS, rules_for
 from pysedna.controller.children.kinds.rules import KindRules, Postponed
-from pysedna.controller.children.marks import ChildId, Relation
 from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.order import CRD, Wave, defined_kind, wave_of, waves
 from pysedna.controller.children.owner import OwnerHandle
@@ -28,6 +27,7 @@ from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.result import Child, Children, Outcome, first_unready
 from pysedna.controller.children.retention import Stored
 from pysedna.controller.children.retries import FailedWrite, Request
+from pysedna.controller.children.tracking import ChildId, Relation
 from pysedna.controller.children.writer import ChildWriter
 from pysedna.controller.errors import OwnershipConflict, TemporaryError
 from pysedna.controller.helpers.changes import merge_patch, with_changes
@@ -75,7 +75,7 @@ class ChildSet:
         cached = self._engine.kinds.stored(self.owner.latest, kind)
         found = {child.id: child for child in (*cached, *find_handed_over(self._client, kind))}
         stored = [child for child in found.values() if not self.pruner.is_orphaned(child)]
-        children = [child.obj for child in stored if marks.relation(child.obj, self.owner.latest) in marks.LISTED]
+        children = [child.obj for child in stored if tracking.relation(child.obj, self.owner.latest) in tracking.LISTED]
         self._hand_out(children)
         self._listed.setdefault((kind[0].rpartition("/")[0], kind[1]), set()).update(child.uid for child in children)
         return sorted(children, key=lambda child: child.key)
@@ -83,7 +83,9 @@ class ChildSet:
     def paused(self) -> list[ChildId]:
         """Return the children that are paused, whether they are desired or not. Call it after the function."""
         paused = [child for child in self._stored_afterwards if is_paused(child.obj)]
-        return sorted(child.id for child in paused if marks.relation(child.obj, self.owner.latest) in marks.LISTED)
+        return sorted(
+            child.id for child in paused if tracking.relation(child.obj, self.owner.latest) in tracking.LISTED
+        )
 
     def apply(self, stages: Sequence[Iterable[Child]], *, prune: bool) -> Children:
         """See `Context.apply_children`. A write that fails does not raise, but is listed in the result."""
@@ -212,7 +214,7 @@ class ChildSet:
             if (edit := _edit(read, child, data)).keys() - {"metadata"} and not owned.owns.update:
                 raise ValueError(f"{result.id} was edited, but its kind has update=False: write it with context.client")
             return replace(result, read=read, edit=edit)
-        labels = result.manifest["metadata"].get("labels", {}) | {marks.CONTROLLER: self._engine.name}
+        labels = result.manifest["metadata"].get("labels", {}) | {tracking.CONTROLLER: self._engine.name}
         if owned.owns.labels and not owned.cache.label_selector.matches(labels):
             raise ValueError(f"{result.id} would not be watched: its labels must match {owned.owns.labels}")
         return result
@@ -287,7 +289,9 @@ class ChildSet:
             self.outcomes[child.id] = Outcome(child.id, child.owns, self._if_listed(self._cached(child)), reason)
 
     def _if_listed(self, stored: Object | None) -> Object | None:
-        return stored if stored is not None and marks.relation(stored, self.owner.latest) in marks.LISTED else None
+        return (
+            stored if stored is not None and tracking.relation(stored, self.owner.latest) in tracking.LISTED else None
+        )
 
     def _cached(self, child: Desired) -> Object | None:
         """Return the last known state of a child. If the cache lags and misses it, the creation gets a conflict."""
@@ -329,13 +333,13 @@ class ChildSet:
 
     def _request(self, child: Desired) -> Request:
         stored = self.outcomes[child.id].stored
-        is_new = stored is None or marks.relation(stored, self.owner.latest) is Relation.FOREIGN
+        is_new = stored is None or tracking.relation(stored, self.owner.latest) is Relation.FOREIGN
         return "create" if is_new else "update", child.id
 
     def _converge(self, child: Desired) -> None:
         outcome, rules = self.outcomes[child.id], self._rules[child.id[:2]]
         try:
-            if outcome.stored is not None and marks.relation(outcome.stored, self.owner.latest) is Relation.FOREIGN:
+            if outcome.stored is not None and tracking.relation(outcome.stored, self.owner.latest) is Relation.FOREIGN:
                 outcome.stored = get_live(self._client.resource(child.kind), child.id.key)
             self._writer.converge(child, outcome, rules)
             if outcome.stored is not None and rules.needs_follow_up(child, outcome.stored):

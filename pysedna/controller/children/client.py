@@ -8,10 +8,10 @@ from functools import partial
 
 from informers import ApiError, GroupVersionKind, Json, Object, Resource
 from pysedna.controller.children import plan
-from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.memory import Memory
 from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.children.plan import Write
+from pysedna.controller.children.tracking import ChildId
 from pysedna.controller.helpers.ownership import write_checked
 from pysedna.controller.loop.guarded_backend import is_held
 from pysedna.controller.loop.own_versions import ABSENT

@@ -10,8 +10,8 @@ from typing import Any
 import msgspec
 
 from informers import GroupVersionKind, Json, Object, ObjectKey
-from pysedna.controller.children.marks import ChildId, Owner, without_marks
 from pysedna.controller.children.order import CRD
+from pysedna.controller.children.tracking import ChildId, Owner, without_tracking
 from pysedna.controller.loop.watches import Owns
 
 Address = tuple[str, str]  # where to look, usually a namespace, and a name
@@ -140,7 +140,7 @@ def _normal(value: Json | list[Any]) -> Any:
         name: _normal(item) if type(item) in (dict, list) else item for name, item in value.items() if item is not None
     }
     if "metadata" in result and isinstance(result["metadata"], dict):
-        result["metadata"] = without_marks(result["metadata"])
+        result["metadata"] = without_tracking(result["metadata"])
     return result
 
 

@@ -6,9 +6,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from informers import Object
-from pysedna.controller.children import marks
-from pysedna.controller.children.marks import Adopt
+from pysedna.controller.children import tracking
 from pysedna.controller.children.owned import OwnedKinds
+from pysedna.controller.children.tracking import Adopt
 from pysedna.controller.loop.own_versions import OwnVersions
 
 
@@ -26,4 +26,4 @@ class Engine:
     @property
     def finalizer(self) -> str:
         """The finalizer of the reconciler."""
-        return marks.finalizer_of(self.name)
+        return tracking.finalizer_of(self.name)

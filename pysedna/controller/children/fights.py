@@ -13,8 +13,8 @@ import threading
 from collections.abc import Container
 from typing import NamedTuple
 
-from pysedna.controller.children.marks import ChildId, Owner
 from pysedna.controller.children.plan import CHANGED, EDITED, MISSING, Write, with_version
+from pysedna.controller.children.tracking import ChildId, Owner
 from workqueue import Clock
 
 ROUNDS = 10  # writes for the same cause without a delay

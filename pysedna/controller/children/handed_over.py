@@ -10,10 +10,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from informers import Object
-from pysedna.controller.children import marks
+from pysedna.controller.children import tracking
 from pysedna.controller.children.client import ChildClient
-from pysedna.controller.children.marks import Relation
 from pysedna.controller.children.retention import Stored
+from pysedna.controller.children.tracking import Relation
 from pysedna.controller.loop.caches import get_live
 
 
@@ -33,7 +33,7 @@ def _has_applied_all(client: ChildClient) -> bool:
     if memory.has_applied_all is None:
         # The owner's status does not tell, so a child that we have written is the only sign of an earlier reconcile.
         stored = client.owner.engine.kinds.stored(owner)
-        memory.has_applied_all = any(marks.relation(child.obj, owner) is Relation.OWN for child in stored)
+        memory.has_applied_all = any(tracking.relation(child.obj, owner) is Relation.OWN for child in stored)
     return memory.has_applied_all
 
 
@@ -43,13 +43,13 @@ def _search(client: ChildClient, kind: tuple[str, str]) -> Iterator[Object]:
     owns, cache = client.owner.engine.kinds[kind]
     if cache.is_absent():
         return
-    labels = ",".join(filter(None, [f"!{marks.CONTROLLER}", str(owns.labels or "")]))
+    labels = ",".join(filter(None, [f"!{tracking.CONTROLLER}", str(owns.labels or "")]))
     for namespace in _namespaces(client, kind):
         for listed in resource.iterate(
             namespace=namespace or None, label_selector=labels, field_selector=cache.options.fields, metadata_only=True
         ):
             child = get_live(resource, listed.key) if owner.is_referenced_by(listed) else None
-            if child is not None and marks.relation(child, owner) is Relation.HANDED_OVER:
+            if child is not None and tracking.relation(child, owner) is Relation.HANDED_OVER:
                 yield child
 
 

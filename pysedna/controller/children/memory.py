@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Container
 
 from pysedna.controller.children.fights import Fights
-from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.retries import Retries
+from pysedna.controller.children.tracking import ChildId
 from workqueue import Clock
 
 

@@ -9,7 +9,7 @@ import enum
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeVar
 
-from pysedna.controller.children.marks import ChildId
+from pysedna.controller.children.tracking import ChildId
 
 T = TypeVar("T")
 

@@ -13,11 +13,11 @@ from typing import NamedTuple
 
 from informers import Event, GroupVersionKind, Object, ObjectKey, kind_of
 from informers.objects import TRAITS
-from pysedna.controller.children import marks
-from pysedna.controller.children.marks import Owner
+from pysedna.controller.children import tracking
 from pysedna.controller.children.order import CRD
 from pysedna.controller.children.pause import pause_changed
 from pysedna.controller.children.retention import Stored
+from pysedna.controller.children.tracking import Owner
 from pysedna.controller.loop.caches import Cache
 from pysedna.controller.loop.own_versions import OwnVersions
 from pysedna.controller.loop.predicates import all_of, any_of
@@ -117,7 +117,7 @@ class OwnedKinds:
         return written
 
     def _watch(self, child: Owns) -> Watch:
-        selectors = ["" if self._adopt else f"{marks.CONTROLLER}={self._reconciler}", str(child.labels or "")]
+        selectors = ["" if self._adopt else f"{tracking.CONTROLLER}={self._reconciler}", str(child.labels or "")]
         options = child.keywords() | {"labels": ",".join(filter(None, selectors)) or None, "managed_fields": True}
         predicates = [any_of(pause_changed, all_of(*child.predicates))] if child.predicates else []
         is_foreign = partial(_is_foreign, self._own_versions[kind_of(child.kind)])
@@ -128,8 +128,8 @@ class OwnedKinds:
             self._enqueue(key)
 
     def _owner_keys(self, child: Object) -> list[ObjectKey]:
-        keys = [key] if (key := marks.owner_key(child)) else []
-        if child.annotations.get(marks.CONTROLLER, self._reconciler) != self._reconciler:
+        keys = [key] if (key := tracking.owner_key(child)) else []
+        if child.annotations.get(tracking.CONTROLLER, self._reconciler) != self._reconciler:
             return []
         for reference in child.owner_references:
             is_reconciled = (reference.group, reference.kind) == (self._owners.kind.group, self._owners.kind.kind)
@@ -146,6 +146,8 @@ def _is_foreign(versions: OwnVersions, event: Event) -> bool:
 
 def _index_values(child: Object) -> list[str]:
     """Return the key of the owner that the marks name; without marks that fit, the uids of its owners."""
-    key = marks.owner_key(child)
+    key = tracking.owner_key(child)
     uids = [reference.uid for reference in child.owner_references]
-    return uids if key is None else [str(key), *(uid for uid in uids if uid != child.annotations.get(marks.OWNER_UID))]
+    return (
+        uids if key is None else [str(key), *(uid for uid in uids if uid != child.annotations.get(tracking.OWNER_UID))]
+    )

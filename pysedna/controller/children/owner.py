@@ -16,7 +16,7 @@ from typing import Any
 
 from informers import Client, ConflictError, Json, NotFoundError, Object, Resource
 from pysedna.controller.children.engine import Engine
-from pysedna.controller.children.marks import Owner
+from pysedna.controller.children.tracking import Owner
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.loop.attempt import Attempt
 from pysedna.controller.loop.caches import get_live

@@ -15,12 +15,12 @@ from typing import Literal
 
 from informers import AlreadyExistsError, ApiError, ForbiddenError, InvalidError, Json, Object
 from informers.objects import exact_quantity
-from pysedna.controller.children import changes, fields, marks
+from pysedna.controller.children import changes, fields, tracking
 from pysedna.controller.children.desired import Desired
-from pysedna.controller.children.marks import Owner, Relation
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.replacement import Replacement
 from pysedna.controller.children.retention import KEEP_ANNOTATIONS, Retention, retention
+from pysedna.controller.children.tracking import Owner, Relation
 from pysedna.controller.errors import OwnershipConflict, TemporaryError
 
 # etcd is at revision 1 before its first write, so no object has this version. An apply that names it fails with a
@@ -73,9 +73,9 @@ def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write |
         if owner.is_deleted and "foregroundDeletion" in owner.obj.finalizers and _is_referenced(owner, desired, None):
             return None  # the garbage collector would delete it at once
         return _apply(desired, body_of(owner, desired, None), ONLY_IF_ABSENT, "created", MISSING)
-    relation = marks.relation(stored, owner)
+    relation = tracking.relation(stored, owner)
     if relation is Relation.FOREIGN:
-        raise OwnershipConflict(marks.explain_foreign_child(stored, owner))
+        raise OwnershipConflict(tracking.explain_foreign_child(stored, owner))
     if stored.deletion_timestamp is not None:
         return None
     if is_paused(stored):
@@ -103,12 +103,12 @@ def is_held_back(owner: Owner, desired: Desired, stored: Object) -> bool:
     """Whether `stored` is paused, and lacks a change that the reconcile asks for. A repair by hand is no such lack."""
     if not is_paused(stored):
         return False
-    if desired.edit or marks.relation(stored, owner) is not Relation.OWN:
+    if desired.edit or tracking.relation(stored, owner) is not Relation.OWN:
         return True
     if desired.read or not desired.owns.update:
         return False
     # The digest leaves out confidential values, so we cannot tell a repair from a new value. Assume a new value.
-    return _has_other_values(desired, stored.to_dict()) or stored.annotations.get(marks.DIGEST) != desired.digest
+    return _has_other_values(desired, stored.to_dict()) or stored.annotations.get(tracking.DIGEST) != desired.digest
 
 
 def after_rejection(
@@ -141,7 +141,7 @@ def after_rejection(
     same = changes.unchanged(desired, stored)
     is_same = () in same or (refused and all(tuple(field.split(".")) in same for field in refused))
     # Replacing a child is destructive, so we do it only if the digests prove that the manifest has changed.
-    if is_same or marks.PARTS not in stored.annotations:
+    if is_same or tracking.PARTS not in stored.annotations:
         advice = "make the manifest match it, or delete it, which loses its data and stops its pods"
         raise TemporaryError(f"an immutable field of {desired.id} differs from its manifest: {advice}. {error}")
     effect, advice = replacement(stored, desired.manifest), _REPLACE_ADVICE.get(desired.id.kind, "")
@@ -228,8 +228,8 @@ def body_of(owner: Owner, desired: Desired, stored: Object | None) -> Json:
 
 def _body(owner: Owner, desired: Desired, *, is_referenced: bool) -> Json:
     metadata = dict(desired.manifest["metadata"])
-    metadata["labels"] = {**metadata.get("labels", {}), marks.CONTROLLER: owner.reconciler}
-    annotations = {**owner.annotations(desired.id), marks.DIGEST: desired.digest}
+    metadata["labels"] = {**metadata.get("labels", {}), tracking.CONTROLLER: owner.reconciler}
+    annotations = {**owner.annotations(desired.id), tracking.DIGEST: desired.digest}
     metadata["annotations"] = metadata.get("annotations", {}) | annotations
     if is_referenced:
         metadata["ownerReferences"] = [*metadata.get("ownerReferences", ()), owner.reference]
@@ -250,8 +250,8 @@ def _mark(owner: Owner, desired: Desired, stored: Object, relation: Relation, *,
         annotations |= {name: annotated[name] for name in KEEP_ANNOTATIONS if name in annotated}
     if annotations := {name: value for name, value in annotations.items() if stored.annotations.get(name) != value}:
         patch["annotations"] = annotations
-    if stored.labels.get(marks.CONTROLLER) != owner.reconciler:
-        patch["labels"] = {marks.CONTROLLER: owner.reconciler}
+    if stored.labels.get(tracking.CONTROLLER) != owner.reconciler:
+        patch["labels"] = {tracking.CONTROLLER: owner.reconciler}
     if is_referenced:
         # Also update the API version of the reference. Once the old version is removed from the CRD, the garbage
         # collector could no longer find the owner.
@@ -268,13 +268,13 @@ def _mark(owner: Owner, desired: Desired, stored: Object, relation: Relation, *,
 def _update(owner: Owner, desired: Desired, stored: Object, body: Json) -> Write | None:
     manager = owner.reconciler
     present = stored.to_dict() | {"apiVersion": body["apiVersion"], "kind": body["kind"]}
-    digest = (present["metadata"].get("annotations") or {}).get(marks.DIGEST)
+    digest = (present["metadata"].get("annotations") or {}).get(tracking.DIGEST)
     changed = digest != desired.digest
     if not (entries := present["metadata"].get("managedFields")):
         # Without managedFields we cannot tell which fields to remove. This first apply makes the server list them. If
         # the manifest has changed, clear the digest: the new one would make us skip the cleanup after a crash, and the
         # old one no longer describes the child.
-        body["metadata"]["annotations"][marks.DIGEST] = "" if changed else digest
+        body["metadata"]["annotations"][tracking.DIGEST] = "" if changed else digest
         return Write(
             "apply", with_version(body, preconditions(stored)), "updated", "it had no managedFields", last=False
         )
@@ -302,7 +302,7 @@ def _update(owner: Owner, desired: Desired, stored: Object, body: Json) -> Write
 
 
 def _apply(desired: Desired, body: Json, version: dict[str, str], verb: str, cause: str) -> Write:
-    body["metadata"]["annotations"][marks.PARTS] = changes.record(desired)
+    body["metadata"]["annotations"][tracking.PARTS] = changes.record(desired)
     return Write("apply", with_version(body, version), verb, cause)
 
 
@@ -316,7 +316,7 @@ def _edit(desired: Desired, mark: Write | None) -> Write | None:
     edited, marked = desired.edit.get("metadata", {}), mark.body["metadata"] if mark else {}
     # A merge patch replaces whole lists. Require the version that the function read, or we would undo newer changes.
     metadata = edited | marked | preconditions(desired.read)
-    for name, more in (("labels", {}), ("annotations", {marks.DIGEST: None} if desired.owns.update else {})):
+    for name, more in (("labels", {}), ("annotations", {tracking.DIGEST: None} if desired.owns.update else {})):
         metadata[name] = (edited.get(name) or {}) | marked.get(name, {}) | more
     write = mark or Write("patch", {}, "updated", EDITED)
     return replace(write, body=desired.edit | {"metadata": metadata}, last=True)

@@ -15,7 +15,7 @@ from collections.abc import Iterable
 from typing import Literal
 
 from informers import Event, Object, Reason
-from pysedna.controller.children.marks import PROPAGATION, Owner
+from pysedna.controller.children.tracking import PROPAGATION, Owner
 
 Policy = Literal["Cascade", "Orphan"]
 ORPHAN, FOREGROUND = "orphan", "foregroundDeletion"

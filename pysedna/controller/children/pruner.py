@@ -7,10 +7,9 @@ from dataclasses import replace
 from functools import partial
 
 from informers import Json, Object
-from pysedna.controller.children import fields, marks, plan, propagation, retention
+from pysedna.controller.children import fields, plan, propagation, retention, tracking
 from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.failures import WriteFailures
-from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.order import CRD, defined_kind
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write
@@ -18,6 +17,7 @@ from pysedna.controller.children.propagation import Policy
 from pysedna.controller.children.result import Outcome
 from pysedna.controller.children.retention import Retention, Stored
 from pysedna.controller.children.retries import FailedWrite
+from pysedna.controller.children.tracking import ChildId
 from pysedna.controller.errors import Cancelled
 from pysedna.controller.loop.caches import get_live
 
@@ -88,8 +88,8 @@ class Pruner:
         def record(current: Object) -> Json | None:
             self.policy = propagation.decide(replace(owner, obj=current), self._read_witnesses(children), seen)
             value = propagation.annotation(current, self.policy)
-            is_recorded = value == current.annotations.get(marks.PROPAGATION)
-            return None if is_recorded else {"metadata": {"annotations": {marks.PROPAGATION: value}}}
+            is_recorded = value == current.annotations.get(tracking.PROPAGATION)
+            return None if is_recorded else {"metadata": {"annotations": {tracking.PROPAGATION: value}}}
 
         owner, children = self._owner.latest, [*self._children(applied).values()]
         if not owner.is_deleted or self.policy is not None:
@@ -137,7 +137,7 @@ class Pruner:
         if self.policy is None and (kept := sorted(child.id for child in to_delete if self.is_orphaned(child))):
             self._owner.warn(
                 "ChildrenKept",
-                f"kept {marks.name_some(kept)}: the operator cannot tell whether the object was deleted with "
+                f"kept {tracking.name_some(kept)}: the operator cannot tell whether the object was deleted with "
                 "--cascade=orphan. If they and their data are no longer needed, delete them by hand",
             )
         to_delete = [child for child in to_delete if not self.is_orphaned(child)]
@@ -176,7 +176,7 @@ class Pruner:
         for child in children:
             if owner.can_be_referenced(child.obj.namespace):
                 live = get_live(self._client.resource((child.obj.api_version, child.obj.kind)), child.id.key)
-                is_ours = live is not None and marks.relation(live, owner) is marks.Relation.OWN
+                is_ours = live is not None and tracking.relation(live, owner) is tracking.Relation.OWN
                 if live is not None and is_ours and Stored(live, child.owns).retention is not Retention.KEEP:
                     yield live
 

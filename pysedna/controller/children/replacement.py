@@ -8,8 +8,8 @@ from __future__ import annotations
 from typing import Literal, NamedTuple
 
 from informers import Object
-from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.retention import DATA
+from pysedna.controller.children.tracking import ChildId
 
 
 class Replacement(NamedTuple):

@@ -9,12 +9,12 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from informers import ApiError, Object
-from pysedna.controller.children import marks
+from pysedna.controller.children import tracking
 from pysedna.controller.children.desired import Desired, addresses, references
-from pysedna.controller.children.marks import ChildId, Owner, Relation
 from pysedna.controller.children.order import CRD, Wave, defined_kind, is_custom_group, wave_of, waves
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.result import Outcome
+from pysedna.controller.children.tracking import ChildId, Owner, Relation
 from pysedna.controller.loop.watches import Owns
 
 KEEP, _HELM_POLICY = KEEP_ANNOTATIONS = ("pysedna.io/keep", "helm.sh/resource-policy")
@@ -98,9 +98,9 @@ def deletes_claims(child: Object) -> bool:
 
 def is_deletable(child: Object, owner: Owner) -> bool:
     """Whether `child` is certain to be a child of `owner`, and has not been released by removing its label."""
-    if not owner.adopt and child.labels.get(marks.CONTROLLER) != owner.reconciler:
+    if not owner.adopt and child.labels.get(tracking.CONTROLLER) != owner.reconciler:
         return False
-    relation = marks.relation(child, owner)
+    relation = tracking.relation(child, owner)
     is_shared = len(child.owner_references) > 1
     return relation is Relation.OWN or (relation is Relation.HANDED_OVER and bool(owner.adopt) and not is_shared)
 
@@ -115,7 +115,7 @@ def prunable(owner: Owner, surplus: Iterable[Stored], others: Iterable[Stored]) 
         if is_deletable(child.obj, owner) and child.retention is Retention.PRUNE and not is_paused(child.obj):
             delete.append(child)
         elif child.obj.deletion_timestamp is None and (
-            is_deletable(child.obj, owner) or marks.relation(child.obj, owner) is Relation.RESTORED
+            is_deletable(child.obj, owner) or tracking.relation(child.obj, owner) is Relation.RESTORED
         ):
             left.append(child)
     occupied = {child.obj.namespace for child in (*others, *left)}

@@ -24,14 +24,14 @@ from informers import (
     RequestError,
     ScopeError,
 )
-from pysedna.controller.children import fights, marks, plan
+from pysedna.controller.children import fights, plan, tracking
 from pysedna.controller.children.client import ChildClient
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.kinds.rules import KindRules, Postponed
-from pysedna.controller.children.marks import ChildId, Relation
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.result import Outcome
+from pysedna.controller.children.tracking import ChildId, Relation
 from pysedna.controller.errors import Cancelled, OwnershipConflict, TemporaryError
 from pysedna.controller.loop.caches import get_live
 
@@ -172,9 +172,9 @@ class ChildWriter:
         self._owner.check_alive()
         if relation is Relation.RELOCATED:
             with suppress(ForbiddenError, ScopeError):
-                if get_live(self._owner.resource(), ObjectKey.parse(child.annotations[marks.OWNER])) is None:
+                if get_live(self._owner.resource(), ObjectKey.parse(child.annotations[tracking.OWNER])) is None:
                     return
-            raise OwnershipConflict(marks.explain_foreign_child(child, self._owner.latest))
+            raise OwnershipConflict(tracking.explain_foreign_child(child, self._owner.latest))
 
     def _count(self, child: ChildId, write: Write) -> None:
         if self._memory.fights.count(self._owner.latest, child, write):

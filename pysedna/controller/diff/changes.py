@@ -7,8 +7,8 @@ from dataclasses import dataclass, replace
 from typing import Any, Literal
 
 from informers import Json
-from pysedna.controller.children import marks
-from pysedna.controller.children.marks import ChildId
+from pysedna.controller.children import tracking
+from pysedna.controller.children.tracking import ChildId
 from pysedna.controller.diff.effects import JOB, NO_DEPENDENTS, Dependents, Effect, effects, replacement_of
 from pysedna.controller.diff.recording import RecordedObject
 
@@ -100,12 +100,12 @@ def _items(value: Any) -> dict[Any, Any]:
 
 def _visible(child: ChildId, obj: Json, *, is_new: bool) -> Json:
     """Return `obj` without its status, our marks, and what the server generates."""
-    metadata = marks.without_marks(obj.get("metadata", {}))
+    metadata = tracking.without_tracking(obj.get("metadata", {}))
     shown: Json = {
         "labels": metadata.get("labels"),
         "annotations": _without(metadata.get("annotations") or {}, _LAST_APPLIED),
         "finalizers": [
-            name for name in metadata.get("finalizers") or () if not name.startswith(marks.finalizer_of(""))
+            name for name in metadata.get("finalizers") or () if not name.startswith(tracking.finalizer_of(""))
         ],
         "ownerReferences": None if is_new else metadata.get("ownerReferences"),
     }

@@ -24,7 +24,7 @@ from informers import (
 )
 from informers.rest import Backend, Command, ObjectDecoder, Request, yaml_safe
 from pysedna.controller.children import fields
-from pysedna.controller.children.marks import ChildId
+from pysedna.controller.children.tracking import ChildId
 from pysedna.controller.diff.recording import NEW_VERSION, RecordedObject, Recording
 from pysedna.controller.helpers.changes import merge_patch, rebase
 from pysedna.controller.loop.seen_secrets import SECRET

@@ -14,9 +14,9 @@ from dataclasses import dataclass
 from informers import Json, Object
 from informers.objects import TRAITS
 from pysedna.controller.children.kinds import rules_for
-from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.replacement import Replacement
 from pysedna.controller.children.retention import DATA, runs_pods
+from pysedna.controller.children.tracking import ChildId
 from pysedna.controller.diff.recording import RecordedObject, Recording
 
 JOB, STATEFUL_SET = ("batch", "Job"), ("apps", "StatefulSet")

@@ -12,10 +12,10 @@ from typing import Any, NoReturn
 
 from informers import ApiError, InformersError, Json, Object, ResourceInfo
 from informers.support import describe_exception
-from pysedna.controller.children import marks
+from pysedna.controller.children import tracking
 from pysedna.controller.children.child_set import ChildSet
-from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.pause import is_paused
+from pysedna.controller.children.tracking import ChildId
 from pysedna.controller.diff.changes import Change, Redact, change_of, refusal_of
 from pysedna.controller.diff.dependents import read_dependents
 from pysedna.controller.diff.dry_run import DryRun
@@ -124,10 +124,10 @@ class Runner:
                 for namespace in cache.informer.namespaces or [None]:
                     with suppress(ApiError, ValueError):  # this only explains the result, so it may be incomplete
                         for child in resource.iterate(
-                            namespace=namespace, label_selector=marks.CONTROLLER, metadata_only=True
+                            namespace=namespace, label_selector=tracking.CONTROLLER, metadata_only=True
                         ):
-                            uid = child.annotations.get(marks.OWNER_UID, "")
-                            names.get(uid, set()).add(child.labels[marks.CONTROLLER])
+                            uid = child.annotations.get(tracking.OWNER_UID, "")
+                            names.get(uid, set()).add(child.labels[tracking.CONTROLLER])
         return sorted({name for found in names.values() if found.isdisjoint(ours) for name in found})
 
     def _try(self, target: Target, status: Json | None) -> tuple[Preview, Json | None]:
@@ -212,7 +212,7 @@ def _reconciled_objects(controller: Controller) -> list[Object]:
 
 def _is_shown(child: ChildId, entry: RecordedObject) -> bool:
     """Leave out Events, and the pods that are held only until their StatefulSet has been replaced."""
-    is_held = child.kind == "Pod" and marks.HELD_FOR in (entry.after or {}).get("metadata", {}).get("labels", {})
+    is_held = child.kind == "Pod" and tracking.HELD_FOR in (entry.after or {}).get("metadata", {}).get("labels", {})
     return child[:2] not in _EVENTS and not is_held
 
 

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 
 from informers import Json, Object
 from pysedna.controller.children.child_set import ChildSet
-from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.result import first_unready
+from pysedna.controller.children.tracking import ChildId
 from pysedna.controller.diff.recording import NEW_VERSION, Recording
 from pysedna.controller.errors import ControllerError
 from pysedna.controller.helpers.changes import rebase

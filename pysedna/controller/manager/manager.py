@@ -19,8 +19,8 @@ from informers.objects import Namespaces, as_key
 from informers.record import EventRecord, EventRecorder
 from informers.support import checked
 from leaderelection import NotLeading
-from pysedna.controller.children.marks import Adopt
 from pysedna.controller.children.owned import check_owns
+from pysedna.controller.children.tracking import Adopt
 from pysedna.controller.context import Context
 from pysedna.controller.errors import DuplicateName, ManagerStopped
 from pysedna.controller.function import KeyReconciler, Reconcile, ReconcileResult, reconcile_function

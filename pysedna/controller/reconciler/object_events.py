@@ -14,7 +14,7 @@ from collections.abc import Container, Sequence
 from cachetools import TTLCache
 
 from informers import Event, EventType, Json, Object, ObjectKey, Reason
-from pysedna.controller.children import marks, propagation
+from pysedna.controller.children import propagation, tracking
 from pysedna.controller.children.pause import pause_changed
 from pysedna.controller.children.propagation import FOREGROUND, ORPHAN, Policy
 from pysedna.controller.loop.own_versions import OwnVersions
@@ -118,5 +118,5 @@ def _user_part(obj: Object) -> Json:
     """Return `obj` without what our own writes change. A mutating webhook may change more in the same request."""
     data = obj.to_dict()
     ours = dict.fromkeys(("resourceVersion", "managedFields", "generation", "finalizers"))
-    annotations = {name: value for name, value in obj.annotations.items() if name != marks.PROPAGATION}
+    annotations = {name: value for name, value in obj.annotations.items() if name != tracking.PROPAGATION}
     return data | {"status": None, "metadata": data["metadata"] | ours | {"annotations": annotations}}

@@ -5,10 +5,10 @@ from __future__ import annotations
 from informers import AlreadyExistsError, ConflictError, ForbiddenError, Json
 from pysedna.controller.children import causes
 from pysedna.controller.children.child_set import ChildSet
-from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.owner import OwnerHandle
 from pysedna.controller.children.readiness import Readiness
 from pysedna.controller.children.result import first_unready
+from pysedna.controller.children.tracking import ChildId
 from pysedna.controller.errors import Cancelled, TemporaryError
 from pysedna.controller.helpers.changes import with_changes
 from pysedna.controller.loop.result import Result

@@ -14,8 +14,8 @@ from informers.support import expect
 from pysedna.controller.children import causes
 from pysedna.controller.children.kinds import rules_for
 from pysedna.controller.children.kinds.rules import KindRules
-from pysedna.controller.children.marks import Adopt, finalizer_of
 from pysedna.controller.children.order import CRD
+from pysedna.controller.children.tracking import Adopt, finalizer_of
 from pysedna.controller.context import Context
 from pysedna.controller.function import ReconcileResult
 from pysedna.controller.loop.watches import CacheOptions, Owns

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from informers import Json
-from pysedna.controller.children.marks import PAUSED, ChildId, name_some
 from pysedna.controller.children.readiness import Readiness
+from pysedna.controller.children.tracking import PAUSED, ChildId, name_some
 
 READY, CHILDREN_LEFT, CHILDREN_PAUSED = "Ready", "ChildrenLeft", "ChildrenPaused"
 RECONCILE_FAILED, FINALIZE_FAILED, DECODE_FAILED = _FAILURES = ("ReconcileFailed", "FinalizeFailed", "DecodeFailed")

@@ -7,7 +7,7 @@ from typing import Any
 
 from informers import Json, Kind, MalformedObjectError, Object, kind_of, to_json
 from informers.objects import from_object
-from pysedna.controller.children import marks
+from pysedna.controller.children import tracking
 from pysedna.controller.children.order import is_custom_group
 from pysedna.controller.custom_resource import CustomResource, Status
 from pysedna.controller.errors import TerminalError
@@ -36,9 +36,11 @@ class Subject:
     """
 
     def __init__(self, obj: Object, kind: Kind) -> None:
-        if marks.has_marks(obj):
+        if tracking.is_tracked(obj):
             data = obj.to_dict()
-            obj = Object.from_dict(data | {"metadata": marks.without_marks(data["metadata"])}, managed_fields=True)
+            obj = Object.from_dict(
+                data | {"metadata": tracking.without_tracking(data["metadata"])}, managed_fields=True
+            )
         self.model, self._original = _decode(obj, kind), _decode(obj, kind)
         self.original_status = _status(self._original)
         self._ready = _ready(self.model)

@@ -16,7 +16,7 @@ from typing import Any
 from unittest.mock import ANY
 
 from informers import Json
-from pysedna.controller.children.marks import DIGEST, PARTS, REQUESTED_SIZE
+from pysedna.controller.children.tracking import DIGEST, PARTS, REQUESTED_SIZE
 from pysedna.controller.reconciler.status import CHILDREN_LEFT
 
 State = list[tuple[str, Any]]

@@ -10,9 +10,9 @@ from informers import Object, ObjectKey
 from pysedna.controller import Owns
 from pysedna.controller.children import retention
 from pysedna.controller.children.desired import desired
-from pysedna.controller.children.marks import CONTROLLER, ChildId, Owner
 from pysedna.controller.children.result import Outcome
 from pysedna.controller.children.retention import KEEP, Retention, Stored
+from pysedna.controller.children.tracking import CONTROLLER, ChildId, Owner
 from tests.controller.builders import make_object
 
 OWNER = Owner(make_object("app", kind="App"), "shop")

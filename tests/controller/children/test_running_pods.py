@@ -5,8 +5,8 @@ import pytest
 from informers import ApiError, Object, ObjectKey
 from pysedna.controller import Context, OwnershipConflict, Owns, owner_reference
 from pysedna.controller.children.fights import ROUNDS, Fights
-from pysedna.controller.children.marks import ChildId, Owner
 from pysedna.controller.children.plan import MISSING, Write
+from pysedna.controller.children.tracking import ChildId, Owner
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import APP, POD, App, Json, child, naming, pod_spec
 from workqueue.testing import FakeClock

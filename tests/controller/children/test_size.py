@@ -8,10 +8,10 @@ from informers import ForbiddenError, Object, ObjectKey
 from pysedna.controller import Owns, TemporaryError
 from pysedna.controller.children import desired
 from pysedna.controller.children.fights import ROUNDS, Fights
-from pysedna.controller.children.marks import ChildId, Owner
 from pysedna.controller.children.plan import CHANGED, Write
 from pysedna.controller.children.result import Children, Outcome
 from pysedna.controller.children.retries import Request, Retries
+from pysedna.controller.children.tracking import ChildId, Owner
 from pysedna.controller.loop.request_pool import one_by_one
 from pysedna.testing import FakeClient
 from tests.controller.children.apps import APP, MAP, POD, App, child, pod_spec

@@ -9,7 +9,7 @@ import pytest
 from informers import Client, Event, EventType, Object, Reason, RequestTimeout
 from pysedna.controller import Cancelled, Context, Manager, Owns, Result
 from pysedna.controller.children import propagation
-from pysedna.controller.children.marks import CONTROLLER, PROPAGATION, Owner
+from pysedna.controller.children.tracking import CONTROLLER, PROPAGATION, Owner
 from pysedna.testing import FakeClient, assert_converges
 from tests.controller.children.apps import APP, JOB, MAP, App, Json, child, condition, definition, job, naming
 from tests.controller.children.program import Programs

@@ -9,7 +9,7 @@ import pytest
 from informers import Object
 from informers.kinds import POD
 from pysedna.sedna.jobs.federated_learning import FEDERATED_LEARNING
-from pysedna.sedna.jobs.reconcile import naming
+from pysedna.sedna.jobs.reconcile import desired_children
 from tests.sedna.jobs import make
 from tests.sedna.jobs.federated_scene import NAMES
 
@@ -28,7 +28,7 @@ def stored(job: Any = JOB, **metadata: Any) -> list[Object]:
 
 def named(*pods: Object, job: Any = JOB) -> dict[str, str]:
     observed = make.observed(*pods)
-    result = naming.pods(wanted(job)[POD], observed.of(POD), observed, job)
+    result = desired_children.pods(wanted(job)[POD], observed.of(POD), observed, job)
     return {name: "kept" if pod in pods else "new" for name, pod in result.items()}
 
 
@@ -62,8 +62,8 @@ def test_fewer_workers_replace_the_whole_job() -> None:
 def test_a_name_that_another_object_has_is_reported_and_gets_no_child() -> None:
     foreign = stored()[1]
     observed = make.observed(taken={(POD, foreign.name): foreign})
-    assert foreign.name not in naming.children(wanted(), observed)[POD]
-    (problem,) = naming.names_taken(wanted(), observed, JOB)
+    assert foreign.name not in desired_children.children(wanted(), observed)[POD]
+    (problem,) = desired_children.names_taken(wanted(), observed, JOB)
     assert problem.reason == "NameTaken"
     assert "Pod defects-train-0 already exists" in problem.message
 

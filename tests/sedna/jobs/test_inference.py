@@ -15,7 +15,7 @@ from pysedna.sedna.jobs.children.references import ResolvedReferences
 from pysedna.sedna.jobs.children.workload import Children, manifests
 from pysedna.sedna.jobs.joint_inference import JOINT_INFERENCE
 from pysedna.sedna.jobs.reconcile import conditions as c
-from pysedna.sedna.jobs.reconcile import naming
+from pysedna.sedna.jobs.reconcile import desired_children
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 from pysedna.sedna.jobs.reconcile.service_status import status
 from tests.sedna.jobs import make, world
@@ -228,8 +228,10 @@ def test_a_foreign_deployment_with_our_name_is_reported_and_left_alone() -> None
     foreign = make.live(children[DEPLOYMENT]["helmets-deployment-edge"], ownerReferences=[])
     live = [child for child in everything(children) if child.name != foreign.name]
     seen = make.observed(*live, taken={(DEPLOYMENT, foreign.name): foreign})
-    assert foreign.name not in naming.children(children, seen)[DEPLOYMENT]
-    assert [problem.reason for problem in naming.names_taken(children, seen, make.inference_service())] == ["NameTaken"]
+    assert foreign.name not in desired_children.children(children, seen)[DEPLOYMENT]
+    assert [problem.reason for problem in desired_children.names_taken(children, seen, make.inference_service())] == [
+        "NameTaken"
+    ]
 
 
 def test_limits_become_an_autoscaler_of_the_deployment() -> None:

@@ -15,13 +15,13 @@ from typing import NamedTuple
 import msgspec
 
 from informers import Json, Object
-from pysedna.controller.children import marks, plan
+from pysedna.controller.children import plan, tracking
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.kinds.rules import KindRules
-from pysedna.controller.children.marks import Relation
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.result import Outcome
+from pysedna.controller.children.tracking import Relation
 from pysedna.controller.loop.watches import Owns
 
 _TTL = "ttlSecondsAfterFinished"
@@ -38,7 +38,7 @@ class CompletedJob(NamedTuple):
 class JobRules(KindRules):
     """Records completed Jobs, does not create them again, and withholds their TTL until they are recorded."""
 
-    record_prefix = marks.COMPLETED
+    record_prefix = tracking.COMPLETED
 
     @staticmethod
     def annotates_owner(owns: Owns) -> bool:
@@ -81,9 +81,9 @@ class JobRules(KindRules):
 
     def _has_completed(self, child: Desired, job: Object) -> bool:
         """Whether `job` is the run that `child` asks for, and has completed."""
-        if child.read or marks.relation(job, self._owner.latest) is not Relation.OWN:
+        if child.read or tracking.relation(job, self._owner.latest) is not Relation.OWN:
             return False
-        is_current = not child.owns.update or job.annotations.get(marks.DIGEST) == child.digest
+        is_current = not child.owns.update or job.annotations.get(tracking.DIGEST) == child.digest
         return is_current and _has_ended(job, "Complete")
 
     def _release_ttl(self, child: Desired, job: Object) -> Write | None:

@@ -18,11 +18,11 @@ from collections.abc import Collection
 from dataclasses import replace
 
 from informers import Json, Object
-from pysedna.controller.children import fields, marks, plan
+from pysedna.controller.children import fields, plan, tracking
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.kinds.rules import KindRules
-from pysedna.controller.children.marks import ChildId
 from pysedna.controller.children.result import Outcome
+from pysedna.controller.children.tracking import ChildId
 from pysedna.controller.loop.watches import Owns
 
 _RECREATED = (
@@ -36,7 +36,7 @@ class SecretRules(KindRules):
     """See the description of this module."""
 
     confidential_field = "data"
-    record_prefix = marks.SECRETS
+    record_prefix = tracking.SECRETS
 
     @staticmethod
     def annotates_owner(owns: Owns) -> bool:

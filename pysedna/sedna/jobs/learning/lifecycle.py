@@ -42,7 +42,7 @@ from pysedna.sedna.jobs.learning.checks import check_references, check_results, 
 from pysedna.sedna.jobs.learning.rounds import RoundInputs, is_based_on, seconds_left, step
 from pysedna.sedna.jobs.learning.trigger import is_met, training_samples
 from pysedna.sedna.jobs.learning.workers import INFERENCE, current_store
-from pysedna.sedna.jobs.reconcile import naming
+from pysedna.sedna.jobs.reconcile import desired_children
 from pysedna.sedna.jobs.reconcile.conditions import PAUSE, ConditionUpdate, StatusChange, StatusEvent, status_message
 from pysedna.sedna.jobs.reconcile.inputs import away_from_dataset
 from pysedna.sedna.jobs.reconcile.job_status import FIRST_DELAY
@@ -84,7 +84,7 @@ class LearnsInRounds(Lifecycle):
         old = old_workers(observed.earlier) if missing_pods else []
         left = seconds_left(job.conditions, snapshot.now)
         requeue_after = min([wait for wait in (left, pause) if wait is not None and wait > 0], default=None)
-        waits = combine([*problems.values(), *old, *naming.names_taken(wanted, observed, job)])
+        waits = combine([*problems.values(), *old, *desired_children.names_taken(wanted, observed, job)])
         return Plan({POD: named}, lacking or waits, requeue_after, model_status=_model_status(job, found))
 
     def status(self, snapshot: JobSnapshot) -> StatusChange:
@@ -184,13 +184,15 @@ def _wait_reason(snapshot: JobSnapshot, conditions: Sequence[Condition]) -> Prob
     return Problem(WAITING_FOR_NODE, f"the local controller of {node} has yet to start the stage{when}")
 
 
-def _pods(snapshot: JobSnapshot, due: Sequence[Workload], wanted: naming.Named, old: Sequence[Object]) -> naming.Named:
+def _pods(
+    snapshot: JobSnapshot, due: Sequence[Workload], wanted: desired_children.ByName, old: Sequence[Object]
+) -> desired_children.ByName:
     """The pods to name: not the `old` ones, and each one that is `due` on its own."""
     job, observed, live = snapshot.job, snapshot.observed, snapshot.observed.of(POD)
     named: dict[str, Mapping[str, Any]] = dict(live)
     for name in (workload.name for workload in due if workload.name in wanted):
         named.pop(name, None)
-        named |= naming.pods({name: wanted[name]}, {name: live[name]} if name in live else {}, observed, job)
+        named |= desired_children.pods({name: wanted[name]}, {name: live[name]} if name in live else {}, observed, job)
     for pod in old:
         named.pop(pod.name, None)
     # Deletions come first: the library keeps an old pod for as long as a new one is refused.

@@ -34,7 +34,7 @@ from pysedna.sedna.jobs.children.problems import Problem, combine
 from pysedna.sedna.jobs.children.references import resolve
 from pysedna.sedna.jobs.children.worker import Worker, inputs_of
 from pysedna.sedna.jobs.children.workload import check, child_names, workloads_of
-from pysedna.sedna.jobs.reconcile import batching, naming, rollouts
+from pysedna.sedna.jobs.reconcile import batching, desired_children, rollouts
 from pysedna.sedna.jobs.reconcile.conditions import StatusChange, problem_fields, update_status
 from pysedna.sedna.jobs.reconcile.inputs import with_inputs
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
@@ -144,11 +144,11 @@ class JobReconciler(Generic[S]):
         self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in edge_nodes(snapshot)})
 
         plan = self._lifecycle.plan(snapshot)
-        named = naming.children(plan.children, (snapshot if plan.adopt else stored).observed)
+        named = desired_children.children(plan.children, (snapshot if plan.adopt else stored).observed)
         if plan.adopt:
             named[POD] = {**named[POD], **outdated_pods(stored, snapshot)}
-        new = naming.new(named, stored.observed)
-        if new or plan.is_expired or plan.model_status or naming.changes(named, stored.observed, job):
+        new = desired_children.new(named, stored.observed)
+        if new or plan.is_expired or plan.model_status or desired_children.changes(named, stored.observed, job):
             self._confirm(stored, context, starts_workers=any(kind in (POD, DEPLOYMENT) for kind, _ in new))
         desired = [child for each in (*named.values(), snapshot.rollout.download_pods) for child in each.values()]
         children = context.apply_children(desired, check=False)

@@ -15,7 +15,7 @@ from pysedna.sedna.jobs.children.job import Job, limits_of
 from pysedna.sedna.jobs.children.pod_state import is_active
 from pysedna.sedna.jobs.children.problems import Problem, combine, no_autoscaling
 from pysedna.sedna.jobs.children.workload import Children, Workload
-from pysedna.sedna.jobs.reconcile import job_status, naming, service_status
+from pysedna.sedna.jobs.reconcile import desired_children, job_status, service_status
 from pysedna.sedna.jobs.reconcile.conditions import (
     FAILED,
     PAUSE,
@@ -30,8 +30,8 @@ from pysedna.sedna.jobs.reconcile.conditions import (
     report,
     set_condition,
 )
+from pysedna.sedna.jobs.reconcile.desired_children import names_taken, old_pods
 from pysedna.sedna.jobs.reconcile.job_status import ConditionTypes
-from pysedna.sedna.jobs.reconcile.naming import names_taken, old_pods
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, old_workers
 
 
@@ -39,7 +39,7 @@ from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, old_wor
 class Plan:
     """Which children should exist now, and why others cannot.
 
-    :param children: see `naming`. The children of a kind that is left out stay as they are.
+    :param children: see `desired_children`. The children of a kind that is left out stay as they are.
     :param requeue_after: seconds until there is more to do, if known.
     :param adopt: False postpones the adoption of workers that Sedna's manager has left.
     :param is_expired: the job itself is to be deleted.
@@ -128,7 +128,10 @@ class RunsToCompletion(Lifecycle):
         old = old_workers(observed.earlier) if progress.missing else []
         waits = [wait for wait in (progress.delay if progress.missing else None, progress.left) if wait]
         return Plan(
-            {SERVICE: wanted[SERVICE], POD: {**past, **naming.pods(wanted[POD], progress.pods, observed, job)}},
+            {
+                SERVICE: wanted[SERVICE],
+                POD: {**past, **desired_children.pods(wanted[POD], progress.pods, observed, job)},
+            },
             combine([*old, *names_taken(wanted, observed, job)]),
             min(waits, default=None),
         )
@@ -174,9 +177,11 @@ class KeepsRunning(Lifecycle):
         old = [pod for manifest in wanted[DEPLOYMENT].values() for pod in old_pods(manifest, observed, job)]
         unserved = no_autoscaling(() if AUTOSCALER in observed.owned else wanted[AUTOSCALER])
         problem = combine([*waiting, *old_workers(old), *names_taken(wanted, observed, job), unserved])
-        named = naming.deployments_of(wanted[DEPLOYMENT], {workload.name for workload in workloads}, observed, job)
+        named = desired_children.deployments_of(
+            wanted[DEPLOYMENT], {workload.name for workload in workloads}, observed, job
+        )
         kept = {name: pod for name, pod in observed.of(POD).items() if name in problems}
-        adopted = {**kept, **naming.pods(wanted[POD], observed.of(POD), observed, job)}
+        adopted = {**kept, **desired_children.pods(wanted[POD], observed.of(POD), observed, job)}
         return Plan({**wanted, DEPLOYMENT: named, POD: adopted}, problem)
 
     def status(self, snapshot: JobSnapshot) -> StatusChange:

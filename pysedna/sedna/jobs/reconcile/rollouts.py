@@ -158,7 +158,7 @@ def _hashes_to_stop(workload: Workload, snapshot: JobSnapshot) -> set[str]:
     if (current := deployments.template_hash(live, job.kind)) != workload.spec_hash:
         stops_first = workload.is_recreated(job) or deployments.max_unavailable(live, replicas) > 0
         return {current, *running} if stops_first else set()
-    # A rolling update changes to Recreate if the node has no room for the new pod: see `naming`.
+    # A rolling update changes to Recreate if the node has no room for the new pod: see `desired_children`.
     is_stuck = any(labels.spec_hash_of(pod, job.kind) == current and lacks_room(pod) for pod in pods)
     return running if is_stuck and not deployments.is_recreated(live) else set()
 

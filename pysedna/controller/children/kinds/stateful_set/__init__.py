@@ -36,13 +36,13 @@ from pysedna.controller.children.kinds.rules import KindRules, OtherRequests, Po
 from pysedna.controller.children.kinds.stateful_set import claims, pods, succession
 from pysedna.controller.children.kinds.stateful_set.claims import CLAIM
 from pysedna.controller.children.kinds.stateful_set.succession import REVISION
-from pysedna.controller.children.marks import DIGEST, HELD_FOR, REPLACING, ChildId
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write
 from pysedna.controller.children.readiness import readiness
 from pysedna.controller.children.replacement import Replacement
 from pysedna.controller.children.result import Outcome
 from pysedna.controller.children.retention import Retention, retention
+from pysedna.controller.children.tracking import DIGEST, HELD_FOR, REPLACING, ChildId
 from pysedna.controller.errors import ControllerError, TemporaryError
 from pysedna.controller.loop.caches import get_live
 from pysedna.controller.loop.watches import Owns

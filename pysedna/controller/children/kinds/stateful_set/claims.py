@@ -16,9 +16,9 @@ from decimal import Decimal
 from informers import GroupVersionKind, Json, Object
 from informers.objects import JsonView, exact_quantity
 from pysedna.controller.children.desired import Desired
-from pysedna.controller.children.marks import REQUESTED_SIZE, Owner
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write, preconditions
+from pysedna.controller.children.tracking import REQUESTED_SIZE, Owner
 from pysedna.controller.errors import TemporaryError
 
 CLAIM = GroupVersionKind("v1", "PersistentVolumeClaim")

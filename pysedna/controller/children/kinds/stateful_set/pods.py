@@ -10,12 +10,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from informers import Json, LabelSelector, Object
-from pysedna.controller.children import marks
+from pysedna.controller.children import tracking
 from pysedna.controller.children.kinds.stateful_set.claims import size, storage, templates
-from pysedna.controller.children.marks import Owner
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.plan import Write, deletion, other_references, preconditions
 from pysedna.controller.children.replacement import Replacement
+from pysedna.controller.children.tracking import Owner
 from pysedna.controller.helpers.ownership import owner_reference
 
 
@@ -85,7 +85,7 @@ def hold(owner: Owner, stateful_set: Object, pod: Object) -> Write | None:
 
 def hold_misfit(owner: Owner, name: str, spec: Json, pod: Object) -> Write | None:
     """Return the write that holds an ownerless pod which a new StatefulSet would adopt, but could not repair."""
-    is_due = _is_adoptable(name, pod) and marks.HELD_FOR not in pod.labels and misfit(pod.to_dict(), spec)
+    is_due = _is_adoptable(name, pod) and tracking.HELD_FOR not in pod.labels and misfit(pod.to_dict(), spec)
     return _hold(owner, name, pod) if is_due else None
 
 
@@ -105,7 +105,7 @@ def abandon(cause: str, pod: Object) -> Write | None:
 
 
 def _holding(pod: Object, references: list[Json], name: str | None) -> Json:
-    return {"metadata": {"labels": {marks.HELD_FOR: name}, "ownerReferences": references, **preconditions(pod)}}
+    return {"metadata": {"labels": {tracking.HELD_FOR: name}, "ownerReferences": references, **preconditions(pod)}}
 
 
 def _hold(owner: Owner, name: str, pod: Object) -> Write:

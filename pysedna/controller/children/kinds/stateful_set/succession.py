@@ -30,11 +30,11 @@ from typing import NamedTuple
 import msgspec
 
 from informers import GroupVersionKind, Json, Object, ObjectKey
-from pysedna.controller.children import changes, fields, marks, plan
+from pysedna.controller.children import changes, fields, plan, tracking
 from pysedna.controller.children.desired import Desired
 from pysedna.controller.children.kinds.stateful_set.pods import replacement
-from pysedna.controller.children.marks import Owner, Relation
 from pysedna.controller.children.plan import Write
+from pysedna.controller.children.tracking import Owner, Relation
 from pysedna.controller.helpers.changes import content_of
 from pysedna.controller.helpers.ownership import owner_reference
 
@@ -64,7 +64,7 @@ class Saved(NamedTuple):
 
 def recorded(owner: Object, reconciler: str) -> set[ObjectKey]:
     """Return the keys of the StatefulSets whose replacement has begun and has not been cleaned up."""
-    entries = (entry.partition("/") for entry in owner.annotations.get(marks.REPLACING + reconciler, "").split())
+    entries = (entry.partition("/") for entry in owner.annotations.get(tracking.REPLACING + reconciler, "").split())
     return {
         ObjectKey(namespace, name)
         for namespace, _, name in entries
@@ -78,7 +78,7 @@ def recording(reconciler: str, key: ObjectKey, is_replaced: bool, owner: Object)
     if (key in keys) == is_replaced:
         return None
     value = " ".join(sorted(map(str, keys ^ {key})))
-    return {"metadata": {"annotations": {marks.REPLACING + reconciler: value or None}}}
+    return {"metadata": {"annotations": {tracking.REPLACING + reconciler: value or None}}}
 
 
 def obstacle(child: Desired, stored: Object, new_spec: Json) -> str:
@@ -118,7 +118,7 @@ def retain_claims(manager: str, stored: Object) -> Write | None:
 
 def restore_policy(child: Desired, stored: Object) -> Write | None:
     """Return the write that undoes `retain_claims`, for a StatefulSet that was not replaced after all."""
-    if marks.WHEN_DELETED not in stored.annotations:
+    if tracking.WHEN_DELETED not in stored.annotations:
         return None
     body = _policy_patch(stored, _when_deleted(child.manifest["spec"], stored.to_dict()), suspended=None)
     return Write("patch", body, "restored", "it no longer has to be replaced", manager=_MANAGER)
@@ -150,7 +150,7 @@ def saved_in(revision: Object | None, owner: Owner) -> Saved | None:
     try:
         saved = msgspec.json.decode(base64.b64decode(revision["data"]["saved"]), type=Saved)
         is_intact = all(each["spec"]["selector"] and _parts(each) for each in (saved.predecessor, saved.successor))
-        is_ours = saved.predecessor["metadata"]["annotations"][marks.OWNER] == str(owner.obj.key)
+        is_ours = saved.predecessor["metadata"]["annotations"][tracking.OWNER] == str(owner.obj.key)
     except (ValueError, LookupError, TypeError, AttributeError):
         return None
     return saved if is_intact and is_ours else None
@@ -179,7 +179,7 @@ def retaining_claims(body: Json, desired_spec: Json) -> Json:
     """
     if (policy := body["spec"].get(_POLICY, {})).get("whenDeleted") != "Delete":
         return body
-    suspended = {} if "whenDeleted" in desired_spec.get(_POLICY, {}) else {marks.WHEN_DELETED: "Delete"}
+    suspended = {} if "whenDeleted" in desired_spec.get(_POLICY, {}) else {tracking.WHEN_DELETED: "Delete"}
     metadata = body["metadata"] | {"annotations": body["metadata"]["annotations"] | suspended}
     return body | {"metadata": metadata, "spec": body["spec"] | {_POLICY: policy | {"whenDeleted": "Retain"}}}
 
@@ -187,12 +187,14 @@ def retaining_claims(body: Json, desired_spec: Json) -> Json:
 def successor(owner: Owner, child: Desired, predecessor: Json) -> Json:
     """Return `child` with all labels, annotations and fields of `predecessor` that an update would keep."""
     body, manager = plan.body_of(owner, child, None), owner.reconciler
-    body["metadata"]["annotations"][marks.PARTS] = changes.record(child)
+    body["metadata"]["annotations"][tracking.PARTS] = changes.record(child)
     ours, theirs = fields.applied(predecessor, manager) or {}, fields.of_others(predecessor, manager)
-    metadata = {name: marks.without_marks(predecessor["metadata"]).get(name, {}) for name in ("labels", "annotations")}
+    metadata = {
+        name: tracking.without_tracking(predecessor["metadata"]).get(name, {}) for name in ("labels", "annotations")
+    }
     result: Json = fields.after_apply({"metadata": metadata, "spec": predecessor["spec"]}, body, ours, theirs)
     spec, desired = dict(result.get("spec", {})), body.get("spec", {})
-    if marks.WHEN_DELETED in predecessor["metadata"].get("annotations", {}):
+    if tracking.WHEN_DELETED in predecessor["metadata"].get("annotations", {}):
         spec[_POLICY] = spec.get(_POLICY, {}) | {"whenDeleted": _when_deleted(desired, predecessor)}
     if desired.get("updateStrategy", {}).get("type") == "OnDelete":  # the default of rollingUpdate would be invalid
         spec["updateStrategy"] = desired["updateStrategy"]
@@ -201,13 +203,13 @@ def successor(owner: Owner, child: Desired, predecessor: Json) -> Json:
 
 def inheriting(creation: Write, body: Json) -> Write:
     """Return the creation of `body`, which has more than the manifest. `disown` has to follow."""
-    annotations = body["metadata"]["annotations"] | {marks.DIGEST: _INHERITING}
+    annotations = body["metadata"]["annotations"] | {tracking.DIGEST: _INHERITING}
     return replace(creation, body=body | {"metadata": body["metadata"] | {"annotations": annotations}}, last=False)
 
 
 def is_inheriting(stored: Object) -> bool:
     """Whether `stored` was created by `inheriting`, and `disown` has not followed yet."""
-    return bool(stored.annotations.get(marks.DIGEST) == _INHERITING)
+    return bool(stored.annotations.get(tracking.DIGEST) == _INHERITING)
 
 
 def disown(owner: Owner, child: Desired, stored: Object, saved: Saved | None) -> Write:
@@ -222,14 +224,14 @@ def disown(owner: Owner, child: Desired, stored: Object, saved: Saved | None) ->
     elif saved is not None and _parts(present) == _parts(saved.predecessor):
         entries = saved.predecessor["metadata"].get("managedFields")
     entries = entries or fields.restrict(present, manifest, owner.reconciler)
-    metadata = {"managedFields": entries, "annotations": {marks.DIGEST: ""}, **plan.preconditions(stored)}
+    metadata = {"managedFields": entries, "annotations": {tracking.DIGEST: ""}, **plan.preconditions(stored)}
     cause = "it has inherited some of them"
     return Write("patch", {"metadata": metadata}, "reassigned the fields of", cause, takes=Relation.OWN)
 
 
 def _parts(stateful_set: Json) -> str:
     """Return the digests of the manifest from which a StatefulSet was made."""
-    return str(stateful_set["metadata"].get("annotations", {}).get(marks.PARTS, ""))
+    return str(stateful_set["metadata"].get("annotations", {}).get(tracking.PARTS, ""))
 
 
 def _digest(owner: Owner) -> str:
@@ -242,15 +244,17 @@ def _with_identity_of(body: Json, saved: Json) -> Json:
     """Return `saved` with the name and the owner of `body`. The owner may have been restored since, with a new uid."""
     metadata, kept = body["metadata"], saved["metadata"]
     labels = kept.get("labels", {}) | metadata["labels"]
-    annotations = kept["annotations"] | metadata["annotations"] | {marks.PARTS: kept["annotations"][marks.PARTS]}
+    annotations = kept["annotations"] | metadata["annotations"] | {tracking.PARTS: kept["annotations"][tracking.PARTS]}
     return body | {"metadata": metadata | {"labels": labels, "annotations": annotations}, "spec": saved["spec"]}
 
 
 def _when_deleted(desired_spec: Json, stored: Json) -> str:
     """Return the policy of the manifest, or else the policy that `retain_claims` has suspended."""
-    return str(desired_spec.get(_POLICY, {}).get("whenDeleted", stored["metadata"]["annotations"][marks.WHEN_DELETED]))
+    return str(
+        desired_spec.get(_POLICY, {}).get("whenDeleted", stored["metadata"]["annotations"][tracking.WHEN_DELETED])
+    )
 
 
 def _policy_patch(stored: Object, when_deleted: str, *, suspended: str | None) -> Json:
-    metadata = {"annotations": {marks.WHEN_DELETED: suspended}, **plan.preconditions(stored)}
+    metadata = {"annotations": {tracking.WHEN_DELETED: suspended}, **plan.preconditions(stored)}
     return {"metadata": metadata, "spec": {_POLICY: {"whenDeleted": when_deleted}}}

@@ -32,7 +32,18 @@ REPLACING = "replacing.pysedna.io/"  # likewise, see `kinds.stateful_set.success
 HELD_FOR = "pysedna.io/held-for"  # a label of a pod, see `kinds.stateful_set.pods`
 WHEN_DELETED = "pysedna.io/when-deleted"  # an annotation of a StatefulSet, see `kinds.stateful_set.succession`
 REQUESTED_SIZE = "pysedna.io/requested-size"  # an annotation of a claim, see `kinds.stateful_set.claims`
-_MARKS = (CONTROLLER, OWNER, OWNER_UID, WRITTEN_FOR, DIGEST, PARTS, PROPAGATION, PAUSED, WHEN_DELETED, REQUESTED_SIZE)
+_TRACKING = (
+    CONTROLLER,
+    OWNER,
+    OWNER_UID,
+    WRITTEN_FOR,
+    DIGEST,
+    PARTS,
+    PROPAGATION,
+    PAUSED,
+    WHEN_DELETED,
+    REQUESTED_SIZE,
+)
 _IN_MESSAGE = 5  # children
 
 
@@ -200,7 +211,7 @@ def name_some(children: Sequence[ChildId]) -> str:
     return ", ".join(map(str, children[:_IN_MESSAGE])) + more
 
 
-def without_marks(metadata: Mapping[str, Any]) -> Json:
+def without_tracking(metadata: Mapping[str, Any]) -> Json:
     """Return a copy of `metadata` whose labels and annotations have no marks."""
     result = dict(metadata)
     for part in ("labels", "annotations"):
@@ -209,13 +220,13 @@ def without_marks(metadata: Mapping[str, Any]) -> Json:
     return result
 
 
-def has_marks(obj: Object) -> bool:
-    """Whether `without_marks` would remove anything."""
+def is_tracked(obj: Object) -> bool:
+    """Whether `without_tracking` would remove anything."""
     return CONTROLLER in obj.labels or any(map(_is_mark, obj.annotations))
 
 
 def _is_mark(name: str) -> bool:
-    return name in _MARKS or name.startswith((COMPLETED, SECRETS, REPLACING))
+    return name in _TRACKING or name.startswith((COMPLETED, SECRETS, REPLACING))
 
 
 def _written_for(child: Object, annotations: Mapping[str, str]) -> ObjectKey | None:

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from informers import Object, ObjectKey
-from pysedna.controller.children import marks
-from pysedna.controller.children.marks import CONTROLLER, OWNER, OWNER_UID, WRITTEN_FOR, Owner, Relation
+from pysedna.controller.children import tracking
+from pysedna.controller.children.tracking import CONTROLLER, OWNER, OWNER_UID, WRITTEN_FOR, Owner, Relation
 from tests.controller.builders import make_object
 
 APP = make_object("app", kind="App")
@@ -48,7 +48,7 @@ def stored(annotations: dict[str, str], *, owner: str = "", controller: bool = T
 def test_a_child_is_classified_by_its_labels_annotations_and_owner_references(
     child: Object, by_default: Relation, with_adopt: Relation
 ) -> None:
-    assert [marks.relation(child, Owner(APP, "shop", adopt)) for adopt in (False, True)] == [by_default, with_adopt]
+    assert [tracking.relation(child, Owner(APP, "shop", adopt)) for adopt in (False, True)] == [by_default, with_adopt]
 
 
 @pytest.mark.parametrize(
@@ -64,7 +64,7 @@ def test_a_child_is_classified_by_its_labels_annotations_and_owner_references(
 def test_the_owner_key_follows_a_restored_child_only_if_both_shared_a_namespace(
     owner: str, written_for: str, expected: ObjectKey | None
 ) -> None:
-    assert marks.owner_key(stored({OWNER: owner, WRITTEN_FOR: f"ConfigMap {written_for}"})) == expected
+    assert tracking.owner_key(stored({OWNER: owner, WRITTEN_FOR: f"ConfigMap {written_for}"})) == expected
 
 
 @pytest.mark.parametrize(
@@ -77,10 +77,10 @@ def test_the_owner_key_follows_a_restored_child_only_if_both_shared_a_namespace(
     ],
 )
 def test_a_conflict_names_the_other_owner(child: Object, explanation: str) -> None:
-    assert explanation in marks.explain_foreign_child(child, Owner(APP, "shop"))
+    assert explanation in tracking.explain_foreign_child(child, Owner(APP, "shop"))
 
 
-def test_without_marks_removes_only_ownership_labels_and_annotations() -> None:
+def test_without_tracking_removes_only_ownership_labels_and_annotations() -> None:
     keep = {"pysedna.io/keep": "true"}
-    metadata = {"name": "a", "labels": {CONTROLLER: "x"}, "annotations": OURS | keep | {f"{marks.COMPLETED}x": ""}}
-    assert marks.without_marks(metadata) == {"name": "a", "labels": {}, "annotations": keep}
+    metadata = {"name": "a", "labels": {CONTROLLER: "x"}, "annotations": OURS | keep | {f"{tracking.COMPLETED}x": ""}}
+    assert tracking.without_tracking(metadata) == {"name": "a", "labels": {}, "annotations": keep}

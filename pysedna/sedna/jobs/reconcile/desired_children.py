@@ -21,11 +21,11 @@ from pysedna.sedna.jobs.children.problems import Problem
 from pysedna.sedna.jobs.children.workload import Children
 from pysedna.sedna.jobs.reconcile.observed import Observed, name_taken
 
-Named: TypeAlias = Mapping[str, Mapping[str, Any]]
+ByName: TypeAlias = Mapping[str, Mapping[str, Any]]
 """Manifests and stored children of one kind, by name."""
 
 
-def pods(wanted: Named, live: Mapping[str, Object], observed: Observed, job: Job[Any]) -> Named:
+def pods(wanted: ByName, live: Mapping[str, Object], observed: Observed, job: Job[Any]) -> ByName:
     """The pods that are up to date and, when no old pod is left, the missing ones.
 
     Old workers would talk to the new ones, because the address of the job's Service does not change.
@@ -35,7 +35,7 @@ def pods(wanted: Named, live: Mapping[str, Object], observed: Observed, job: Job
     return kept if has_old else {**wanted, **kept}
 
 
-def deployments_of(wanted: Named, names: Container[str], observed: Observed, job: Job[Any]) -> Named:
+def deployments_of(wanted: ByName, names: Container[str], observed: Observed, job: Job[Any]) -> ByName:
     """The Deployments of the workers with these `names`. One that cannot be built now stays as it is."""
     live = {name: found for name, found in observed.of(DEPLOYMENT).items() if name in names}
     new = {name: manifest for name, manifest in wanted.items() if not old_pods(manifest, observed, job)}
@@ -70,7 +70,7 @@ def old_pods(manifest: Mapping[str, Any], observed: Observed, job: Job[Any]) -> 
     return [pod for pod in found if labels.worker_of(pod.labels, job.kind) == worker and may_run(pod)]
 
 
-def children(planned: Children, observed: Observed) -> dict[GroupVersionKind, Named]:
+def children(planned: Children, observed: Observed) -> dict[GroupVersionKind, ByName]:
     """All children to name: those of a plan whose names are free, the kinds that it leaves out, and all Services."""
     named = {**observed.owned, **planned, SERVICE: {**observed.of(SERVICE), **planned.get(SERVICE, {})}}
     return {
