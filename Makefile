@@ -28,6 +28,8 @@ MYPY_FOR = $(BIN)/mypy --platform $(1) --cache-dir .mypy_cache/$(1) --no-warn-un
 PYTEST = PATH="$(abspath $(BIN)):$$PATH" $(BIN)/python -m pytest --numprocesses auto --dist worksteal
 # Arguments for echo that print NAME="value" for each of the variables $(1) that is set.
 SHOW = $(foreach name,$(1),$${$(name):+"$(name)=\"$$$(name)\""})
+# Installs the packages $(2) from conda-forge into build/$(1), unless that folder has them already.
+FROM_CONDA = @test -d build/$(1)/conda-meta || micromamba create --quiet --yes --prefix $(abspath build/$(1)) --channel conda-forge $(2)
 BPF_SOURCES := $(wildcard qrm/bpf/*.bpf.c tests/qrm/bpf/*.bpf.c)
 # Compiles $$source into the file $(1). -g is for the BTF that CO-RE needs; DWARF is stripped, and all paths are relative.
 COMPILE_BPF = $(CLANG) -target bpfel -O2 -g -Wall -Werror -fdebug-compilation-dir=. -fno-addrsig -c $$source -o $(1) \
@@ -36,10 +38,10 @@ COMPILE_BPF = $(CLANG) -target bpfel -O2 -g -Wall -Werror -fdebug-compilation-di
 # Some tests start many interpreters: without bytecode each would compile every module again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help demo demo-controller demo-llm test-llm test test-all test-properties soak kube test-kube test-releases test-e2e bench coverage format lint docs protocol bpf check-bpf dist clean
+.PHONY: help demo demo-controller demo-llm test-llm test test-all test-properties soak kube test-kube test-matrix test-lower-bounds test-releases test-e2e bench coverage format lint lint-workflows docs protocol bpf check-bpf dist release clean
 
 help:  ## what can be made
-	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | awk -F '\t' '{printf "  make %-15s %s\n", $$1, $$2}'
+	@sed -n 's/^\([a-z0-9%-]*\):.*## /\1\t/p' Makefile | sed 's/%\t/X.Y\t/' | awk -F '\t' '{printf "  make %-19s %s\n", $$1, $$2}'
 
 demo: $(VENV)/.installed-demo  ## run Sedna jobs on the embedded cluster and check each step
 	$(BIN)/pysedna demo $(DEMO_ARGS)
@@ -81,6 +83,20 @@ kube: $(INSTALLED)  ## install a real control plane and kubectl into the cache
 test-kube: $(CONTROL_PLANE)  ## run the tests on a real control plane
 	$(PYTEST) --durations 20 -m kube $(PYTEST_ARGS)
 
+test-matrix: test-kubernetes-1.32 test-python-3.11 test-python-3.12 test-python-3.14 test-lower-bounds  ## run the next three targets for the other supported versions; needs micromamba
+
+test-kubernetes-%:  ## run `make test-kube` on this version of Kubernetes from conda-forge
+	$(call FROM_CONDA,kubernetes-$*,kubernetes-server=$* kubernetes-client=$* etcd)
+	build/kubernetes-$*/bin/kube-apiserver --version
+	@KUBEBUILDER_ASSETS=$(abspath build/kubernetes-$*/bin) $(MAKE) --no-print-directory test-kube
+
+test-python-%:  ## run `make test` on this version of Python from conda-forge
+	$(call FROM_CONDA,python-$*,python=$*)
+	@$(MAKE) --no-print-directory test PYTHON=$(abspath build/python-$*/bin/python) VENV=.venv-$*
+
+test-lower-bounds: .venv-lowest/.installed  ## run `make test` on Python 3.11 with the oldest dependencies that setup.cfg allows
+	@$(MAKE) --no-print-directory test VENV=.venv-lowest INSTALLED=$<
+
 test-releases:  ## install, upgrade and uninstall the releases of other projects (RELEASES=folder)
 	@$(MAKE) --no-print-directory test-kube PYTEST_ARGS="-m releases --numprocesses 0 $(PYTEST_ARGS)"
 
@@ -110,6 +126,10 @@ lint: $(VENV)/.installed-dev  ## check style, types, docstrings, and the import 
 	$(BIN)/mypy examples
 	$(BIN)/mypy benchmarks/*.py
 
+lint-workflows:  ## check the workflows for GitHub; needs micromamba
+	$(call FROM_CONDA,actionlint,actionlint shellcheck)
+	PATH="$(abspath build/actionlint/bin):$$PATH" actionlint .github/workflows/*.yaml
+
 docs: $(VENV)/.installed-docs  ## build the documentation site into build/docs; a warning is an error
 	$(BIN)/python -m sphinx --quiet --fail-on-warning --jobs auto docs build/docs
 	@echo "open build/docs/index.html"
@@ -135,6 +155,10 @@ dist:  ## build the archives for PyPI, and check them
 	.venv-dist/bin/python -m build >/dev/null
 	.venv-dist/bin/python -m twine check --strict dist/*
 
+release: dist  ## upload the archives to PyPI (TAG=vX.Y.Z)
+	@test -f "dist/pysedna-$(TAG:v%=%).tar.gz" || { echo "TAG must be v and the version in setup.cfg, got '$(TAG)'" >&2; exit 2; }
+	.venv-dist/bin/python -m twine upload --non-interactive dist/*
+
 clean:  ## remove the virtual environments and every cache
 	rm -rf .venv .venv-* build dist *.egg-info .pytest_cache .mypy_cache .ruff_cache .hypothesis .import_linter_cache
 	find . -name __pycache__ -type d -prune -exec rm -rf {} +
@@ -146,6 +170,13 @@ $(VENV)/.installed-%: setup.cfg pyproject.toml constraints.txt
 	@echo "installing pysedna[$*] into $(VENV); this can take a few minutes"
 	@$(PIP) --editable '.[$*]'
 	@touch $@ $(if $(filter dev,$*),$(addprefix $(VENV)/.installed-,demo test docs))
+
+# pip cannot choose the oldest versions, so uv installs these. Indirect dependencies get their newest versions.
+.venv-lowest/.installed: setup.cfg pyproject.toml
+	$(call FROM_CONDA,lowest,python=3.11 uv)
+	build/lowest/bin/uv venv --quiet --clear --python build/lowest/bin/python .venv-lowest
+	build/lowest/bin/uv pip install --python .venv-lowest/bin/python --resolution lowest-direct --editable '.[test]'
+	@touch $@
 
 $(LLM_VENV)/.installed: setup.cfg examples/language_models/requirements.txt
 	@test -x $(LLM_VENV)/bin/python || $(PYTHON) -m venv $(LLM_VENV)

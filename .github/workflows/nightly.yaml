@@ -1,0 +1,42 @@
+# The slow tests, the versions that pull requests do not try, and the random histories.
+name: nightly
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  check:
+    name: make ${{ matrix.target }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        target:
+          - test-all
+          - test-kube
+          - test-kubernetes-1.32
+          - test-python-3.11
+          - test-python-3.12
+          - test-python-3.14
+          - test-lower-bounds
+    steps:
+      - uses: actions/checkout@v4
+        with: {persist-credentials: false}
+      - uses: actions/setup-python@v5
+        with: {python-version: "3.13"}
+      - uses: mamba-org/setup-micromamba@v2
+      - run: make ${{ matrix.target }}
+  soak:
+    name: make soak
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    steps:
+      - uses: actions/checkout@v4
+        with: {persist-credentials: false}
+      - uses: actions/setup-python@v5
+        with: {python-version: "3.13"}
+      # The elections under faults create network namespaces, which needs root.
+      - run: sudo --preserve-env=PATH make soak PYTHON="$pythonLocation/bin/python"

@@ -1,0 +1,28 @@
+# The fast checks. Every step is a make target, so you can run the same on your own machine.
+name: pull request
+on:
+  pull_request:
+  push:
+    branches: [main]
+permissions:
+  contents: read
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: true
+jobs:
+  check:
+    name: make ${{ matrix.target }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [lint, lint-workflows, docs, dist, demo, test]
+    steps:
+      - uses: actions/checkout@v4
+        with: {persist-credentials: false}
+      - uses: actions/setup-python@v5
+        with: {python-version: "3.13"}
+      - uses: mamba-org/setup-micromamba@v2
+        if: matrix.target == 'lint-workflows'
+      - run: make ${{ matrix.target }}
