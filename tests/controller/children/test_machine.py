@@ -461,10 +461,13 @@ class Cluster(RuleBasedStateMachine):
         return response
 
 
-@pytest.mark.slow
+# This test guards data, so a short run of it is among the fast tests, however long that takes.
+@pytest.mark.parametrize(
+    "examples", [pytest.param(10, id="short"), pytest.param(EXAMPLES, id="long", marks=pytest.mark.slow)]
+)
 @pytest.mark.hypothesis
-def test_no_order_of_events_loses_a_child_or_a_status() -> None:
-    run_state_machine_as_test(Cluster, settings=settings(max_examples=EXAMPLES, stateful_step_count=20))
+def test_no_order_of_events_loses_a_child_or_a_status(examples: int) -> None:
+    run_state_machine_as_test(Cluster, settings=settings(max_examples=examples, stateful_step_count=20))
 
 
 def test_a_change_that_was_interrupted_after_a_reset_can_be_taken_back() -> None:
