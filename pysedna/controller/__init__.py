@@ -1,8 +1,9 @@
 """The controller runtime: managers, controllers, and helpers for owner references, conditions, finalizers and events.
 
-You write a function `reconcile(obj, context)` that says what should exist for an object, and pass it to
-`Manager.reconciler`. `Manager` calls it when a watched object changes, retries it with backoff when it raises, and lets
-only one replica act at a time. `Manager.controller` is the level below, whose function gets only a key.
+You write a function `reconcile(obj, context)` that declares what should exist for an object, and pass the function to
+`Manager.reconciler`. The `Manager` calls the function when a watched object changes, retries it with backoff when it
+raises, and lets only one replica act at a time. `Manager.controller` is the lower-level API, whose function receives
+only the key of the object.
 """
 
 from informers.objects import rfc3339

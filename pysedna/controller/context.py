@@ -1,4 +1,4 @@
-"""`Context`, the second argument of a reconcile: its client, caches, children, deadline and log."""
+"""`Context`, the second argument of a reconcile function, with the client, caches, children, deadline and log."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ T = TypeVar("T")
 
 @dataclass
 class Reconciling:
-    """What a context has in a reconcile of `Manager.reconciler`, besides the attempt."""
+    """The additional state of a `Context` whose controller was added with `Manager.reconciler`."""
 
     children: ChildSet
     save_status: Callable[[], None]
@@ -39,7 +39,10 @@ class Reconciling:
     coroutines: list[tuple[str, Coroutine[Any, Any, Any]]] = field(default_factory=list)
 
     def check_awaited(self) -> None:
-        """Raise TypeError if the reconcile has not awaited a method. It would report children that do not exist."""
+        """Raise TypeError if the reconcile function called an async method of the context but did not await it.
+
+        Without this check, the reconcile would report children that were never created.
+        """
         unstarted = [
             (name, each) for name, each in self.coroutines if inspect.getcoroutinestate(each) == "CORO_CREATED"
         ]
@@ -50,9 +53,11 @@ class Reconciling:
 
 
 class Context:
-    """The second argument of a reconcile. Use it only during that call, and in threads that it starts and joins.
+    """The second argument of a reconcile function.
 
-    The controller creates it. To call a reconcile in a test, create one from a client:
+    Use a context only during the call that received it, including in threads that the call starts and joins.
+
+    The controller creates the context. To call a reconcile function in a test, create a context from a client:
 
     >>> from pysedna.testing import FakeClient
     >>> client = FakeClient()
@@ -62,12 +67,12 @@ class Context:
     ['create']
 
     :param client: sends the requests of `Context.client`
-    :param stop: set when the manager begins to stop
-    :param clock: the clock of `deadline`; monotonic time by default
-    :param gate: called before each request; raises `NotLeading` or `Cancelled` to forbid it
+    :param stop: an event that is set when the manager begins to stop
+    :param clock: the clock that `deadline` refers to; monotonic time by default
+    :param gate: called before each request; raises `NotLeading` or `Cancelled` to prevent the request
     :param deadline: when the reconcile times out, in seconds on `clock`; None means never
-    :param recorder: records events under the name of the controller; by default they are dropped
-    :param lifespans: what `state` returns for each lifespan
+    :param recorder: records events under the name of the controller; by default, events are dropped
+    :param lifespans: the value that `state` returns for each lifespan
     """
 
     @checked
@@ -94,34 +99,36 @@ class Context:
         self.priority = attempt.priority
         """The priority that the key had in the queue."""
         self.reconcile_id = attempt.reconcile_id
-        """Unique for each reconcile."""
+        """An identifier that is unique to this reconcile."""
         self.log = attempt.log
         """A logger that adds controller, key and reconcile_id to each record."""
         self.recorder = attempt.recorder
         self.dry_run = attempt.dry_run
-        """True in `pysedna diff`. Nothing that the client writes is stored then, so skip other side effects too."""
+        """True in `pysedna diff`, where the client's writes are not stored. If True, skip other side effects too."""
         self._attempt, self._reader, self._reconciling = attempt, attempt.reader, reconciling
 
     @property
     def client(self) -> Client:
         """The manager's client, restricted to this reconcile.
 
-        Requests and watches end at the deadline. Once the reconcile may no longer act, they raise `Cancelled` or
-        `NotLeading` and send nothing. The next reconcile of the key waits until the controller's caches show what this
-        client wrote, except with `delete_collection` and `raw`. Closing it has no effect.
+        Requests and watches end at the deadline. Once the reconcile is no longer allowed to act, requests raise
+        `Cancelled` or `NotLeading` and are not sent.
+
+        The next reconcile of the same key waits until the controller's caches show the writes of this client. It does
+        not wait for writes made with `delete_collection` or `raw`. Closing this client has no effect.
         """
         return self._attempt.client
 
     @cached_property
     def async_client(self) -> AsyncClient:
-        """The same client for `async` reconciles."""
+        """The equivalent of `client` for `async` reconcile functions."""
         return AsyncClient(self.client)
 
     def state(self, lifespan: Lifespan[T]) -> T:
         """Return the value of a lifespan, such as a pool of connections.
 
         :param lifespan: the function that was passed to `Manager.lifespan`
-        :raises ControllerError: it was not
+        :raises ControllerError: `lifespan` was not passed to `Manager.lifespan`
         """
         return value_of(self._attempt.lifespans, lifespan)
 
@@ -132,9 +139,14 @@ class Context:
     def get(self, kind: Kind, key: KeyLike) -> Any | None:
         """Return an object, or None if it does not exist.
 
-        A cache of the controller answers if it can, and may lag behind the server. Otherwise the server is asked: if
-        the kind is not watched or only its metadata, if a selector may hide the object, or if this reconcile has
-        written it. To ask the server in any case, use `client`.
+        The object is read from the controller's cache if possible, and the cache may lag behind the API server. The
+        object is read from the API server instead in these cases:
+
+        - The controller does not watch the kind, or watches only its metadata.
+        - A selector may exclude the object from the cache.
+        - This reconcile has written the object.
+
+        To always read from the API server, use `client`.
 
         :param kind: a model class, or (api_version, kind)
         :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
@@ -150,11 +162,13 @@ class Context:
         self, kind: tuple[str, str], *, namespace: str | None = None, selector: Labels = None
     ) -> Sequence[Object]: ...
     def list(self, kind: Kind, *, namespace: str | None = None, selector: Labels = None) -> Sequence[Any]:
-        """Return all objects that match: from a cache of the controller that has them all, or else from the server.
+        """Return all objects of a kind that match the namespace and the selector.
+
+        The objects are read from the controller's cache if it covers all of them, and otherwise from the API server.
 
         :param kind: a model class, or (api_version, kind)
         :param namespace: None means the whole cluster
-        :param selector: for labels, such as "app=web", or as a spec has it: ``{"matchLabels": {"app": "web"}}``
+        :param selector: a label selector, such as "app=web" or ``{"matchLabels": {"app": "web"}}``
         """
         with suppress(CacheMiss):
             return [_decode(obj, kind) for obj in self._reader.list(kind_of(kind), namespace, selector)]
@@ -165,7 +179,7 @@ class Context:
     @overload
     async def get_async(self, kind: tuple[str, str], key: KeyLike) -> Object | None: ...
     async def get_async(self, kind: Kind, key: KeyLike) -> Any | None:
-        """Like `get`, but a request does not block the event loop.
+        """Return an object like `get`, without blocking the event loop during a request.
 
         :param kind: a model class, or (api_version, kind)
         :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
@@ -183,11 +197,13 @@ class Context:
         self, kind: tuple[str, str], *, namespace: str | None = None, selector: Labels = None
     ) -> Sequence[Object]: ...
     async def list_async(self, kind: Kind, *, namespace: str | None = None, selector: Labels = None) -> Sequence[Any]:
-        """Like `list`, but on a thread, so that neither a request nor decoding many objects blocks the event loop.
+        """Return objects like `list`, without blocking the event loop.
+
+        The call runs on a thread, because both the request and the decoding of many objects can take a long time.
 
         :param kind: a model class, or (api_version, kind)
         :param namespace: None means the whole cluster
-        :param selector: for labels, such as "app=web", or as a spec has it: ``{"matchLabels": {"app": "web"}}``
+        :param selector: a label selector, such as "app=web" or ``{"matchLabels": {"app": "web"}}``
         """
         return await on_thread(lambda: self.list(kind, namespace=namespace, selector=selector))()
 
@@ -196,9 +212,12 @@ class Context:
     @overload
     def lister(self, kind: tuple[str, str]) -> Lister[Object]: ...
     def lister(self, kind: Kind) -> Lister[Any]:
-        """Return the controller's cache of a kind. It never asks the server, so an object that it lacks may exist.
+        """Return a lister for the controller's cache of a kind.
 
-        If the kind is watched twice, the first of these counts: the controller's own kind, ``owns``, ``watches``.
+        The lister never reads from the API server, so an object may exist even though the lister does not have it.
+
+        If the controller watches the kind more than once, the cache is chosen in this order: the controller's own
+        kind, then ``owns``, then ``watches``.
 
         :param kind: a model class, or (api_version, kind)
         :raises LookupError: the controller does not watch the kind
@@ -210,7 +229,9 @@ class Context:
         return lister.typed(kind) if isinstance(kind, type) else lister
 
     def serves(self, kind: Kind) -> bool:
-        """Whether the server serves a kind. Sends no request for one that the controller watches as optional.
+        """Return whether the API server serves a kind.
+
+        If the controller watches the kind with ``optional=True``, no request is sent.
 
         :param kind: a model class, or (api_version, kind)
         """
@@ -228,41 +249,54 @@ class Context:
     @overload
     def children(self, kind: tuple[str, str]) -> builtins.list[Object]: ...
     def children(self, kind: Kind) -> builtins.list[Any]:
-        """Return the children of the object that is reconciled, from the cache, sorted by namespace and name.
+        """Return the existing children of the reconciled object, from the cache, sorted by namespace and name.
 
-        They include those that were restored from a backup or handed over. To keep one as it is, pass it to
-        `apply_children`; it is then not created again if it has been deleted meanwhile. Changes to it are written.
-        In ``finalize``, they do not include the children that ``--cascade=orphan`` keeps.
+        The result includes children that were restored from a backup, and children that an earlier operator created
+        for this object. In ``finalize``, the result omits the children that ``--cascade=orphan`` keeps.
 
-        Without ``adopt``, the children of an earlier operator are not cached. To find them, this call blocks for a list
-        request in the first reconciles of an object, until a reconcile has written all desired children.
+        To keep a child as it is, pass it to `apply_children`. If that child has been deleted in the meantime, it is
+        not created again. If you edit the child before you pass it, your edits are written.
+
+        Unless the reconciler has the option ``adopt``, the children of an earlier operator are not cached. To find
+        them, this method sends a blocking list request in the first reconciles of an object. It stops doing so once a
+        reconcile has written all desired children.
 
         :param kind: a model class or (api_version, kind), from the ``owns`` of `Manager.reconciler`
-        :raises ValueError: the kind is not among them
+        :raises ValueError: the kind is not listed in ``owns``
         :raises ControllerError: the controller was not added with `Manager.reconciler`
         """
         return [_decode(child, kind) for child in self._require("children").children.current(kind_of(kind))]
 
     @checked
     def apply_children(self, *stages: Iterable[Child], prune: bool = True, check: bool = True) -> Children:
-        """Name all children of the object that is reconciled: create or update them, and return them as stored.
+        """Create or update the desired children, and return them as stored.
 
-        Each gets its owner and, by default, the owner's name and namespace. It is written with a forced server-side
-        apply, unless it is up to date. If one is refused, the others are still written, except those that refer to it.
-        When the reconcile has returned, the children that are not desired are deleted, as far as `Owns` allows.
+        Pass all children that the reconciled object should have. After the reconcile function has returned, existing
+        children that you did not pass are pruned (deleted). By default, children that may hold data are not pruned:
+        PersistentVolumeClaims, PersistentVolumes, Namespaces, CRDs, and Secrets with ``update=False``. Except for CRDs,
+        such children are still deleted together with their owner. The options of `Owns` change these defaults.
 
-        :param stages: each a list or generator of models or dicts, of kinds in the ``owns`` of `Manager.reconciler`.
-            A stage is applied when all children of the one before are ready (`readiness`); this call does not wait
-            for that. Within a stage, the library finds the order and writes independent children side by side
-        :param prune: False if another call follows, for children that depend on the result of this one. Nothing is
-            deleted unless that last call is reached
-        :param check: with False, a failed write does not raise, but is listed in `Children.failed_writes`. It is sent
-            again after 1 s, 2 s and so on up to a minute, or at once for a new spec. Other events do not shorten that
-        :raises OwnershipConflict: an object of that name exists and does not belong to the owner
-        :raises Cancelled: a stored child that was edited and passed back has changed since it was read
-        :raises TemporaryError: an immutable field would change
-        :raises ValueError: a child occurs twice, its kind or namespace is not watched, or its metadata has an unknown
-            field; or all children have been named already
+        The reconciled object becomes the owner of each child. The name and namespace of a child default to the name
+        and namespace of the owner. Each child is written with a forced server-side apply, unless it is already up to
+        date. If the API server rejects a child, the other children of its stage are still written, except for the
+        children that refer to the rejected child.
+
+        :param stages: one or more lists or generators of children. Each child is a model or a dict, and its kind must
+            be in the ``owns`` of `Manager.reconciler`. A stage is applied only when all children of the previous stage
+            are ready (see `readiness`). This call does not wait for readiness; a later reconcile applies the remaining
+            stages. Within a stage, the library orders the children and writes independent children concurrently
+        :param prune: pass False if this reconcile will call `apply_children` again, for example with children that
+            depend on the result of this call. Nothing is pruned unless the reconcile reaches the last call, which has
+            ``prune=True``
+        :param check: if False, a failed write is listed in `Children.failed_writes` instead of being raised. The write
+            is retried after 1 s, and the delay then doubles up to one minute. If the owner's spec changes, the write
+            is retried at once. Other events do not shorten the delay
+        :raises OwnershipConflict: an object with the name of a child exists and does not belong to the owner
+        :raises Cancelled: you edited a child that you had read and passed it to this method, but the child has changed
+            on the server since you read it
+        :raises TemporaryError: an immutable field of a child would change
+        :raises ValueError: a child is listed twice, its kind or namespace is not watched, or its metadata has an
+            unknown field. Also raised if this reconcile has already called this method with ``prune=True``
         :raises ControllerError: the controller was not added with `Manager.reconciler`
         """
         child_set = self._require("apply_children").children
@@ -276,35 +310,43 @@ class Context:
     def apply_children_async(
         self, *stages: Iterable[Child], prune: bool = True, check: bool = True
     ) -> Coroutine[Any, Any, Children]:
-        """Like `apply_children`, for `async` reconciles. If it is not awaited, the reconcile fails.
+        """Apply the desired children like `apply_children`, in an `async` reconcile function.
 
-        :param stages: iterated on another thread
-        :param prune: False if another call follows
-        :param check: False returns the writes that fail instead of raising
+        If you do not await the result, the reconcile fails.
+
+        :param stages: the children, as for `apply_children`. The stages are iterated on another thread
+        :param prune: pass False if this reconcile will apply more children in another call
+        :param check: if False, a failed write is listed in `Children.failed_writes` instead of being raised
         """
         return self._on_thread("apply_children_async", lambda: self.apply_children(*stages, prune=prune, check=check))
 
     def save_status(self) -> None:
-        """Store what the reconcile has changed in the status so far, for example before a long step.
+        """Write the status changes that the reconcile has made so far, for example before a long step.
 
         :raises ControllerError: the controller was not added with `Manager.reconciler`
         """
         self._require("save_status").save_status()
 
     def save_status_async(self) -> Coroutine[Any, Any, None]:
-        """Like `save_status`, for `async` reconciles. If it is not awaited, the reconcile fails."""
+        """Write the status like `save_status`, in an `async` reconcile function.
+
+        If you do not await the result, the reconcile fails.
+        """
         return self._on_thread("save_status_async", self.save_status)
 
     @checked
     def update_status(self, update: Callable[[Any], None]) -> bool:
-        """Change a status that cannot be merged with what others write, such as a state machine, and store it now.
+        """Change the status with a function, write it immediately, and return whether anything was written.
 
-        Returns whether it has written. Unlike other changes of the status, this one causes another reconcile. After a
-        failure, it is skipped for as long as a refused child is (see ``check`` of `apply_children`). It blocks.
+        Use this method for a status that cannot be merged with the writes of other clients, such as the state of a
+        state machine. Unlike other status changes, this write triggers another reconcile. The call blocks.
 
-        :param update: sets the status of the copy of the object that it gets. After a conflict it is called again with
-            the latest state, like the function of client-go's ``RetryOnConflict``
-        :raises Cancelled: the object has been deleted, or has a new spec
+        After a failed write, further calls are skipped during a backoff. The backoff is the same as for a rejected
+        child (see ``check`` of `apply_children`).
+
+        :param update: receives a copy of the object and sets its status. After a conflict, the function is called
+            again with the latest version of the object, as in client-go's ``RetryOnConflict``
+        :raises Cancelled: the object has been deleted, or its spec has changed
         :raises ControllerError: the controller was not added with `Manager.reconciler`
         """
         return self._require("update_status").update_status(update)
@@ -314,7 +356,7 @@ class Context:
         return self._attempt.remaining()
 
     def check(self) -> None:
-        """Raise if the reconcile should end. Call it in long loops.
+        """Raise an exception if the reconcile should end. Call this method regularly in long loops.
 
         :raises Cancelled: the manager is stopping, or the deadline has passed
         :raises NotLeading: the manager is no longer the leader
@@ -334,7 +376,7 @@ class Context:
 
 
 class ReconcileContext(Context):
-    """The context that a controller creates. Its attempt exists already, so there are no arguments to check."""
+    """The context that a controller creates. It wraps an existing `Attempt`, so it has no arguments to validate."""
 
     def __init__(self, attempt: Attempt, reconciling: Reconciling | None = None) -> None:
         self._bind(attempt, reconciling)

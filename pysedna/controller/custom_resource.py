@@ -70,7 +70,7 @@ class Status(msgspec.Struct, kw_only=True, rename="camel"):
         return next((condition for condition in self.conditions if condition.type == type), None)
 
     def is_true(self, type: str) -> bool:
-        """Whether a condition is set and holds, like apimachinery's ``meta.IsStatusConditionTrue``.
+        """Return whether a condition has the status "True", like apimachinery's ``meta.IsStatusConditionTrue``.
 
         >>> status = Status()
         >>> status.set("Ready", True, reason="Running")
@@ -88,13 +88,13 @@ class Status(msgspec.Struct, kw_only=True, rename="camel"):
     ) -> None:
         """Add or replace a condition, as apimachinery's ``meta.SetStatusCondition`` does.
 
-        This reads no clock. The reconciler fills in lastTransitionTime and observedGeneration when it writes the
-        status.
+        This method does not read the clock. The reconciler fills in lastTransitionTime and observedGeneration when it
+        writes the status.
 
         :param type: a CamelCase name, such as "Ready"
         :param status: a bool is written as "True" or "False"
-        :param reason: a CamelCase word for programs
-        :param message: a sentence for people; credentials are removed, and it is cut at 32,768 characters
+        :param reason: a machine-readable CamelCase word
+        :param message: a human-readable sentence. Credentials are removed, and the text is cut at 32,768 characters
         :raises ValueError: `reason` is not valid in a ``metav1.Condition``, for example because it has a space
         """
         if not _REASON.fullmatch(reason):
@@ -106,13 +106,13 @@ class Status(msgspec.Struct, kw_only=True, rename="camel"):
         is_same = index < len(self.conditions) and self.conditions[index].status == text
         since = self.conditions[index].last_transition_time if is_same else None
         new = Condition(type=type, status=text, reason=reason, message=message_of(message), last_transition_time=since)
-        # The others stay the same objects: that is how the reconciler knows which conditions a reconcile has set.
+        # Do not copy the other conditions. The reconciler uses object identity to tell which ones a reconcile has set.
         self.conditions = [*self.conditions[:index], new, *self.conditions[index + 1 :]]
 
 
 @dataclass_transform(kw_only_default=True, field_specifiers=(msgspec.field,))
 class _ResourceMeta(msgspec.StructMeta):
-    """Makes fields keyword-only, and gives `status` a default, because a new object has none."""
+    """A metaclass that makes fields keyword-only, and gives `status` a default because new objects have no status."""
 
     def __new__(mcs, name: str, bases: tuple[type, ...], namespace: dict[str, Any], **options: Any) -> _ResourceMeta:
         @cache
@@ -140,10 +140,11 @@ def _annotations(namespace: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 class CustomResource(msgspec.Struct, metaclass=_ResourceMeta, kw_only=True, rename="camel"):
-    """Base class of a custom kind. The name of the subclass is the kind, and `crd` returns its definition.
+    """Base class of a custom kind. The name of the subclass is the kind, and `crd` returns its CRD.
 
-    Declare `api_version`, `spec`, and usually `status`: `Status`, or a subclass whose fields all have defaults. An
-    object without a status is read with an empty one. Fields of these two classes are in camelCase in JSON.
+    Declare `api_version`, `spec`, and usually `status`. The type of `status` is `Status`, or a subclass of `Status`
+    whose fields all have defaults. If a stored object has no status, it is read with an empty status. The fields of
+    `CustomResource` and `Status` have camelCase names in JSON.
 
     >>> class Backup(CustomResource):
     ...     api_version = "example.com/v1"

@@ -1,8 +1,8 @@
 """`Driver`: runs a controller without its threads, for the test tools and for `pysedna diff`.
 
-A manager that runs has workers, which take keys from the queue whenever they like. A test has to decide when each
-reconcile happens. So it declares its controllers on a manager as usual, does not call `Manager.run`, and drives each
-controller in one of two ways:
+In a running manager, worker threads take keys from the queue at unpredictable times. A test has to decide when each
+reconcile happens. So the test declares its controllers on a manager as usual, does not call `Manager.run`, and drives
+each controller in one of two ways:
 
 - Start the manager's informers, call `wait_for_caches`, and then `run_once`.
 - Enter `stepping`. Deliver events with `SharedInformer.step`, call `Controller.tick`, and pass keys to the function
@@ -30,7 +30,7 @@ from pysedna.controller.reconciler.reconciler import ObjectReconciler
 
 
 class Driver:
-    """Takes the place of `Controller.run`. A controller that has been driven must not be run afterwards."""
+    """Runs a controller in place of `Controller.run`. Do not call `Controller.run` on that controller afterwards."""
 
     def __init__(self, controller: Controller) -> None:
         self._controller, self._processor = controller, controller.processor
@@ -48,11 +48,12 @@ class Driver:
                     raise
 
     def excluded_keys(self) -> set[ObjectKey]:
-        """Return the keys of the cached objects that the predicates keep from being reconciled.
+        """Return the keys of the cached objects that are never reconciled because predicates drop their events.
 
-        A predicate filters events and not objects. So an object is excluded only if no watch queues it, neither for
-        the object itself nor for a child or another watched object. Besides the initial event, this tries an addition
-        and an update, because a predicate that drops only initial events merely delays the reconcile.
+        Predicates filter events, not objects. So an object counts as excluded only if no watch queues its key, whether
+        for an event of the object itself, of a child, or of another watched object. For each cached object, this
+        method simulates the initial event, a later add event and an update event. All three are needed, because a
+        predicate that drops only initial events merely delays the reconcile.
         """
         controller = self._controller
         excluded = set() if controller.cache.is_absent() else set(controller.cache.informer.lister.keys())
@@ -67,10 +68,13 @@ class Driver:
         return excluded
 
     def run_once(self, key: ObjectKey, *, cascade: bool = False) -> Result | None:
-        """Reconcile one key on this thread, as a new process would. Return or raise what the reconcile does.
+        """Reconcile one key on this thread, as a newly started operator would.
 
-        :param cascade: the process has seen that the object was deleted with its children
-        :raises ValueError: `cascade` is set for a plain controller, or for an object that is not being deleted
+        The result or the exception of the reconcile is passed on to the caller.
+
+        :param cascade: act as if the operator had seen that the deletion of the object cascades to its children
+        :raises ValueError: `cascade` is set, but the controller was not added with `Manager.reconciler`, or the object
+            is not being deleted
         """
         controller, processor = self._controller, self._processor
         processor.run_all = one_by_one
@@ -97,7 +101,7 @@ class Driver:
         if not isinstance(controller.reconciler, ObjectReconciler):
             raise ValueError(f"cascade=True needs a controller of manager.reconciler, which {controller.name} is not")
         if (obj := controller.cache.get(key)) is None:
-            return  # it had no finalizer, or an earlier reconcile has removed the finalizer
+            return  # the object is gone: it had no finalizer, or an earlier reconcile has removed the finalizer
         if obj.deletion_timestamp is None:
             raise ValueError(f"cascade=True describes a deletion, but {obj.kind} {key} is not being deleted")
         controller.reconciler.assume_cascade(obj)
@@ -108,11 +112,12 @@ class Driver:
     ) -> Iterator[Callable[[ObjectKey], Result | Exception | None]]:
         """Let the controller queue keys for events, and yield a function that processes one key as a worker does.
 
-        That function returns what the reconcile has returned or raised. It does not wait for caches, and the requests
-        of a coroutine are sent one at a time.
+        The yielded function returns the result of the reconcile, or the exception that the reconcile raised. The
+        function does not wait for caches. The requests of an `async` reconcile are sent one at a time.
 
         :param run_all: decides the order of a reconcile's independent requests
-        :param finds_causes: with False, the condition Ready does not explain an unready workload by its pods
+        :param finds_causes: if False, the pods of an unready workload are not examined for a cause to report in the
+            Ready condition
         """
         controller, processor = self._controller, self._processor
         processor.cache_timeout, processor.runtime.threads, processor.run_all = 0.0, 1, run_all

@@ -5,17 +5,17 @@
     ├── TemporaryError          raised by a reconcile: an expected failure, retry later
     │   └── OwnershipConflict   an object with the name of a child does not belong to the owner
     ├── Cancelled               the manager is stopping, or the reconcile timed out
-    ├── DuplicateName           the manager already has a controller of that name, or that webhook
+    ├── DuplicateName           a controller of that name, or the same webhook, was already added to the manager
     ├── ManagerStopped          the manager is stopping, has stopped, or has already been run
     ├── AddressUnavailable      cannot listen on the HTTP address for health checks and metrics
     ├── LeadershipLost          the lease was lost: the process must exit
     ├── RunnableFailed          a runnable raised, so the manager stopped
     └── ShutdownTimeout         runnables did not return within the graceful timeout (also a TimeoutError)
 
-`NotLeading` is that of `leaderelection`.
+`NotLeading` is defined in the package `leaderelection`.
 
-After `LeadershipLost` and `ShutdownTimeout`, code that must no longer act may still be running in this process: exit at
-once.
+After `LeadershipLost` or `ShutdownTimeout`, exit the process at once. Code that is no longer allowed to act may still
+be running in it.
 """
 
 from __future__ import annotations
@@ -31,7 +31,8 @@ class ControllerError(Exception):
     """Base class of the exceptions of this package."""
 
     def __reduce__(self) -> tuple[Any, ...]:
-        # Bypass the constructors, whose arguments differ from `args`. An error that cannot be unpickled hangs a Pool.
+        # Unpickle without calling the constructor, whose parameters differ from `args` in the subclasses. An error that
+        # cannot be unpickled would make a multiprocessing Pool hang.
         return (type(self).__new__, (type(self),), {**self.__dict__, "args": self.args})
 
 
@@ -42,10 +43,11 @@ class TerminalError(ControllerError):
 class TemporaryError(ControllerError):
     """Raised by a reconcile for an expected failure, such as an exceeded quota or a missing permission.
 
-    The key is retried with backoff as after any other error, but logged in one line, without a traceback.
+    The key is retried with backoff, as after any other error. The error is logged in one line, without a traceback.
 
     :param args: the message
-    :param delay: seconds until the retry, in place of the backoff. A change of the object still comes earlier
+    :param delay: seconds until the retry, in place of the backoff. If the object changes during the delay, it is
+        reconciled at once
     :raises ValueError: `delay` is negative or not finite
     """
 
@@ -60,13 +62,17 @@ class TemporaryError(ControllerError):
 
 
 class OwnershipConflict(TemporaryError):
-    """An object with the name of a child has another controller, or may not be adopted. It was not changed."""
+    """An existing object has the name of a child, but has another controller or may not be adopted.
+
+    The existing object was not changed.
+    """
 
 
 class Cancelled(ControllerError):
-    """The reconcile must end: it timed out (`timed_out` is True), or it is no longer needed (False).
+    """The reconcile must end, because it has timed out or is no longer needed.
 
-    The latter happens when the manager is stopping, or the object has changed or is gone.
+    `timed_out` is True after a timeout. It is False if the manager is stopping, or if the object has changed or has
+    been deleted.
     """
 
     def __init__(self, message: str, *, timed_out: bool = False) -> None:
@@ -75,11 +81,14 @@ class Cancelled(ControllerError):
 
 
 class DuplicateName(ControllerError):
-    """The manager already has a controller of that name, or that webhook. Names label metrics and logs."""
+    """A controller of that name, or the same webhook, was already added to the manager.
+
+    Names must be unique because they label metrics and logs.
+    """
 
 
 class ManagerStopped(ControllerError):
-    """The manager is stopping or has been run: nothing can be added to it, and it cannot be run again."""
+    """The manager is stopping or has already been run, so nothing can be added to it and it cannot be run again."""
 
 
 class AddressUnavailable(ControllerError):
@@ -91,9 +100,10 @@ class AddressUnavailable(ControllerError):
 
 
 class LeadershipLost(ControllerError):
-    """The lease was lost while this manager was leading. It did not wait for its workers: exit the process at once.
+    """The manager lost its lease while it was the leader.
 
-    The message says why, and who leads now if that is known.
+    The manager did not wait for its workers to finish, so exit the process at once. The message says why the lease was
+    lost, and names the new leader if it is known.
     """
 
 

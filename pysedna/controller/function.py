@@ -1,4 +1,4 @@
-"""`Reconciler`, the function of `Manager.controller`, and how a controller calls it."""
+"""`Reconciler`, the interface of the function that is passed to `Manager.controller`, and the code that calls it."""
 
 from __future__ import annotations
 
@@ -17,14 +17,16 @@ ReconcileFunction = Callable[[ObjectKey, Context], ReconcileResult]
 
 
 class Reconciler(Protocol):
-    """Brings the world into the state that an object asks for, like controller-runtime's ``reconcile.Reconciler``.
+    """Makes the actual state match an object's desired state, like controller-runtime's ``reconcile.Reconciler``.
 
-    A reconcile gets a key, not an event: several changes may lead to one call, and a call may come without a change. So
-    read the current state, compare it with the desired one, and write the difference. Running it twice must do no harm.
+    A reconcile receives a key, not an event. Several changes may lead to a single call, and a call may happen without
+    any change. So read the current state, compare it with the desired state, and write the difference. A reconcile
+    must be idempotent.
 
-    A key is never reconciled twice at once; a change during a reconcile leads to another one. With several workers,
-    different keys are reconciled at the same time. A plain function of (key, context) works as well as this protocol,
-    and either may be `async`.
+    A key is never reconciled by two workers at once. If the object changes during a reconcile, it is reconciled again
+    afterwards. With several workers, different keys are reconciled concurrently.
+
+    Instead of an object with this protocol, you can pass a plain function of (key, context). Both may be `async`.
     """
 
     def reconcile(self, key: ObjectKey, context: Context, /) -> ReconcileResult:
@@ -34,8 +36,8 @@ class Reconciler(Protocol):
 
         :param key: namespace and name of the object, which may no longer exist
         :param context: the client, deadline and log for this call
-        :raises TemporaryError: to be retried without a traceback in the log
-        :raises TerminalError: not to be retried before the object changes
+        :raises TemporaryError: raise it to have the key retried without a traceback in the log
+        :raises TerminalError: raise it to prevent retries until the object changes
         """
 
 
@@ -43,7 +45,10 @@ Reconcile = ReconcileFunction | Reconciler
 
 
 def reconcile_function(reconcile: Reconcile) -> ReconcileFunction:
-    """Return the function to call for each key. Raises TypeError for a class, whose constructor would be called."""
+    """Return the function to call for each key.
+
+    :raises TypeError: `reconcile` is a class instead of an instance. Calling it would only call its constructor
+    """
     expect(not inspect.isclass(reconcile), "reconcile", "an instance", reconcile)
     return cast(ReconcileFunction, getattr(reconcile, "reconcile", reconcile))
 

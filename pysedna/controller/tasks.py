@@ -1,4 +1,4 @@
-"""`ObjectTasks`: keeps one long task running for each object, like kopf's daemons.
+"""`ObjectTasks`: keeps one long-running task alive for each object, like kopf's daemons.
 
 A separate controller manages the tasks, so leader election, sharding, caches and RBAC apply as usual. Each reconcile
 starts, restarts or stops the task of one object. When a task exits, its object is reconciled again.
@@ -36,12 +36,12 @@ _STOP_TIMEOUT = 30.0  # seconds that a task may take to stop before a warning is
 class TaskContext(Context):
     """The second argument of a task of `Manager.task`. It has no deadline and no children.
 
-    `stop` is set, and `check` raises `Cancelled`, when the task is no longer wanted. To call a task in a test, create
-    one from a client.
+    When the task should end, `stop` is set and `check` raises `Cancelled`. To call a task function in a test, create a
+    `TaskContext` from a client.
 
     :param client: sends the requests of `Context.client`
-    :param enqueue: called by `enqueue`
-    :param options: the other keywords of `Context`
+    :param enqueue: the function that `TaskContext.enqueue` calls
+    :param options: the other keyword arguments of `Context`
     """
 
     @checked
@@ -50,12 +50,12 @@ class TaskContext(Context):
         self._enqueue = enqueue
 
     def enqueue(self) -> None:
-        """Ask the manager's controllers of this kind to reconcile the object. Thread-safe; never blocks."""
+        """Queue the task's object for the manager's controllers of its kind. Thread-safe, and never blocks."""
         self._enqueue()
 
 
 class _RunningTaskContext(TaskContext):
-    """The context that `ObjectTasks` creates. Its attempt exists already, so there are no arguments to check."""
+    """The context that `ObjectTasks` creates. It wraps an existing `Attempt`, so it has no arguments to validate."""
 
     def __init__(self, attempt: Attempt, enqueue: Callable[[], None]) -> None:
         self._bind(attempt)
@@ -64,7 +64,7 @@ class _RunningTaskContext(TaskContext):
 
 @dataclass
 class _Task:
-    """One start of the function, for one spec of an object."""
+    """One run of the task function, for one version of an object's spec."""
 
     cached: Object
     attempt: Attempt
@@ -84,9 +84,9 @@ class _Task:
 
 
 class ObjectTasks:
-    """A `Handler`, and a runnable that ends all tasks when it is stopped.
+    """The `Handler` of the controller that manages the tasks. It is also a runnable that ends all tasks on shutdown.
 
-    :param queue: the work queue of its own controller
+    :param queue: the work queue of the controller that manages the tasks
     :param reconcile: queues a key for the other controllers of the kind
     """
 
@@ -107,7 +107,7 @@ class ObjectTasks:
         self._is_closed = False
 
     def run(self, stop: threading.Event) -> None:
-        """See `Runnable`."""
+        """Wait for `stop`, then stop all tasks and wait until they have ended. See `Runnable`."""
         stop.wait()
         with self._lock:
             self._is_closed = True
@@ -115,16 +115,17 @@ class ObjectTasks:
                 task.stop()
         wait([task.ended for task in tasks])
         for task in tasks:
-            task.attempt.close()  # a cancelled one may have left a write on a thread, which must end within the lease
+            # A cancelled task may have left a write running on a thread. That write must end while we hold the lease.
+            task.attempt.close()
             self._judge(task, task.attempt.clock.now())
 
     def __call__(self, key: ObjectKey, attempt: Attempt) -> Result | None:
-        """Start, stop or restart the task of a key. A new one starts only when the one before has ended."""
+        """Start, stop or restart the task of a key. A new task starts only after the previous task has ended."""
         obj, now = self._cache.informer.lister.get(key), attempt.clock.now()
-        wanted = None if obj is None or obj.deletion_timestamp or is_paused(obj) else obj
+        desired = None if obj is None or obj.deletion_timestamp or is_paused(obj) else obj
         failures = 0
         if (task := self._tasks.get(key)) is not None:
-            is_outdated = wanted is None or self._has_changed(task.cached, wanted)
+            is_outdated = desired is None or self._has_changed(task.cached, desired)
             if not task.ended.done():
                 return self._stop(task, now) if is_outdated else None
             self._judge(task, now)
@@ -134,17 +135,17 @@ class ObjectTasks:
                 if now < task.restart_at:
                     return Result(requeue_after=task.restart_at - now)
                 failures = task.failures
-        whole = wanted
-        if wanted is not None and self._cache.options.is_partial:
+        whole = desired
+        if desired is not None and self._cache.options.is_partial:
             whole = get_live(attempt.client.resource(self._cache.kind), key)
         with self._lock:
             self._tasks.pop(key, None)
-            if wanted is not None and whole is not None and not self._is_closed:
-                self._tasks[key] = self._start(wanted, whole, attempt, failures)
+            if desired is not None and whole is not None and not self._is_closed:
+                self._tasks[key] = self._start(desired, whole, attempt, failures)
         return None
 
     def drop(self, is_leaving: KeyFilter) -> list[ObjectKey]:
-        """See `Stateful`."""
+        """Stop the tasks whose keys move to another replica, and return the keys still running. See `Stateful`."""
         with self._lock:
             leaving = {key: task for key, task in self._tasks.items() if is_leaving(key)}
             for task in leaving.values():
@@ -157,7 +158,11 @@ class ObjectTasks:
         return [key for key in leaving if key in self._tasks]
 
     def _has_changed(self, old: Object, new: Object) -> bool:
-        """Generations alone do not tell: a ConfigMap has none, and a status without a subresource counts as one."""
+        """Return whether the object has changed in a way that requires a restart of its task.
+
+        Comparing generations is not enough. A ConfigMap has no generation, and in a kind without the status
+        subresource, a status write also increments the generation.
+        """
         if old.uid != new.uid:
             return True
         if old.generation and (self._cache.options.is_partial or old.generation == new.generation):
@@ -174,7 +179,7 @@ class ObjectTasks:
         return Result(requeue_after=_STOP_TIMEOUT)
 
     def _judge(self, task: _Task, now: float) -> None:
-        """Log how a task has ended, and decide when it starts again."""
+        """Log the error of a task that has failed, and decide when the task is restarted."""
         if task.exit_is_handled:
             return
         task.exit_is_handled = True
@@ -199,7 +204,7 @@ class ObjectTasks:
         task.attempt.log.error("the task has failed%s: %s", what, message, exc_info=error if has_traceback else None)
 
     def _start(self, cached: Object, obj: Object, attempt: Attempt, failures: int) -> _Task:
-        attempt.seen_secrets.add(self._cache.kind, obj)  # a class may quote a value that it refuses
+        attempt.seen_secrets.add(self._cache.kind, obj)  # a decoding error of the model class may quote a secret value
         kind = getattr(self._cache.options, "kind", None)
         model = from_object(obj, kind) if isinstance(kind, type) else obj.to_dict()
         task = _Task(cached, replace(attempt, stop=threading.Event(), on_write=None), attempt.clock.now(), failures)
@@ -216,7 +221,7 @@ class ObjectTasks:
 
 def _run(call: Callable[[], object], task: _Task) -> None:
     try:
-        if isinstance(result := call(), Awaitable):  # from a lambda or a decorator
+        if isinstance(result := call(), Awaitable):  # a lambda or a decorator may wrap an async function
             task.attempt.run_coroutine(result, task.attempt)
     except BaseException as error:  # noqa: BLE001 - the task is user code
         task.ended.set_result(error)

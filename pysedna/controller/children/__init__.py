@@ -1,32 +1,44 @@
-"""Makes the stored children of an owner match the desired ones, and tells when they are ready.
+"""Makes the stored children of an owner match the desired children, and reports when they are ready.
+
+Terms used in this package:
+
+- The *owner* is the object that is reconciled, and the *reconcile function* is the user's code.
+- A *desired* child is one that was passed to `Context.apply_children`. A *stored* child exists in the cluster.
+- A *stage* is one list of children passed to `Context.apply_children`. A *wave* is a group of children that do not
+  depend on each other and are written or deleted concurrently.
+- An owner has *opted out* if the option `manages` of `Manager.reconciler` no longer accepts it.
 
 One reconcile goes through these steps, which `child_set` drives:
 
 1. `desired` validates and normalizes the manifests that were passed to `Context.apply_children`.
-2. `order` sorts each stage into waves. A stage starts when the previous one is ready, see `readiness`.
-   If a workload stays unready, `causes` asks its pods why.
-3. For each child, `owned` looks up the stored object, `tracking` tells whose it is, and `plan` chooses the next write.
-   `writer` sends it through `client`, and plans again until the child is up to date. If an immutable field changes,
-   `replacement` says whether the child may be replaced. `failures` collects the writes that fail.
-4. After the reconcile function, `retention` selects the children that are no longer desired, and `pruner` deletes them.
+2. `order` sorts each stage into waves. A stage starts when the previous stage is ready, see `readiness`.
+   If a workload stays unready, `causes` examines its pods to find the reason.
+3. For each child, `owned` looks up the stored object, `tracking` determines who owns it, and `plan` chooses the next
+   write. `writer` sends the write through `client`, and plans again until the child is up to date. If an immutable
+   field changes, `replacement` decides whether the child may be replaced. `failures` collects the writes that fail.
+4. After the reconcile function has returned, `retention` selects the children that are no longer desired, and `pruner`
+   deletes them.
 
-Children that an earlier operator has left may be in no cache. `handed_over` finds them for `Context.children`.
+Children that an earlier operator created may be missing from our caches. `handed_over` finds them for
+`Context.children`.
 
-Jobs, Secrets and StatefulSets add rules of their own to these steps, see `kinds`. Every write of the owner goes through
+Jobs, Secrets and StatefulSets add rules of their own to these steps, see `kinds`. Every write to the owner goes through
 the handle in `owner`.
 
 When the owner is deleted, the garbage collector deletes the children that have an owner reference. Our finalizer
-deletes those that cannot have one, unless the user asked to orphan them, see `propagation`.
+deletes the children that cannot have an owner reference, unless the user asked to orphan them, see `propagation`.
 
 Invariants:
 
-- Every write of a child has a precondition: the version that it was planned for, or that the child does not exist. A
-  stale cache can cause a conflict, but cannot make us overwrite or delete another owner's object.
+- Every write to a child has a precondition: either the child still has the version that the write was planned for, or
+  the child does not exist. A stale cache can therefore cause a conflict, but cannot make us overwrite or delete another
+  owner's object.
 - An unchanged manifest is not applied again, unless another client has changed or removed one of our fields.
 - A paused child is not deleted, and its content is not written, see `pause`.
-- Replacing a child deletes no claim, volume, Namespace or CRD.
-- Nothing is pruned until the reconcile has listed all desired children.
-- A child is pruned only if its marks name this owner's uid, or if it is handed over to a reconciler that adopts.
-- Ownership and the digest of the last manifest are stored in the child, so they survive a restart. See `memory` for
-  what does not.
+- Replacing a child never deletes a PersistentVolumeClaim, a PersistentVolume, a Namespace or a CRD.
+- Nothing is pruned until the reconcile function has declared all desired children.
+- A child is pruned only if its tracking annotations contain this owner's uid. The one exception is a reconciler with
+  the option `adopt`, which also prunes children that an earlier operator created for the owner.
+- Ownership and the digest of the last manifest are stored in the child, so they survive a restart of the operator. See
+  `memory` for the state that is lost in a restart.
 """

@@ -1,8 +1,11 @@
-"""Finds out from its pods why a workload stays unready.
+"""Examines the pods of a workload to find out why the workload stays unready.
 
-Pods are not cached, because a cluster has too many. They are listed once a workload has stopped making progress, so a
-normal rollout costs no request. A pod can go from one problem to the next without any change of its workload, so the
-list is repeated, less and less often. As in `readiness`, a message has no values that change without progress.
+Pods are not cached, because a cluster has too many. We list the pods only after a workload has stopped making progress,
+so a normal rollout costs no request. A pod can go from one problem to the next without any change to its workload, so
+we repeat the list at growing intervals.
+
+The messages end up in the owner's status. As in `readiness`, they leave out values such as times and restart counts,
+which would cause status writes without any progress.
 """
 
 from __future__ import annotations
@@ -30,15 +33,19 @@ WORKLOADS = {("apps/v1", "Deployment"), ("apps/v1", "StatefulSet"), ("apps/v1", 
 POD, EVENT = ("v1", "Pod"), ("v1", "Event")
 PREFIX = "cause: "
 
-_FIRST_SECONDS, _LONGEST_SECONDS = 15.0, 300.0  # between two searches
+_FIRST_SECONDS, _LONGEST_SECONDS = 15.0, 300.0  # the shortest and longest interval between two searches for a cause
 _REQUEST_SECONDS = 5.0
-_LIMIT = 200  # objects in a list; further pages are not read
+_LIMIT = 200  # the page size of a list request; only the first page is read
 _RECOVERY_SECONDS = 600.0  # the kubelet considers a crash loop over when the container has run for this long
 
 
 @dataclass(slots=True)
 class Stall:
-    """A workload that stays in one unready state. `since` and `due`, the time of the next search, are clock times."""
+    """A workload that stays in the same unready state.
+
+    `since` is when that state began, and `due` is when to search for the cause next. Both are times on the reconcile's
+    clock.
+    """
 
     workload: Object
     state: Readiness
@@ -48,17 +55,19 @@ class Stall:
 
 
 def follow(last: Stall | None, workload: Object, state: Readiness, reported: str, attempt: Attempt) -> Stall | None:
-    """Return the stall of an unready child, or None if pods cannot explain it. Schedules the next search.
+    """Return the `Stall` of an unready child, and schedule the next search for its cause.
 
-    :param last: what the previous reconcile of the owner got
-    :param reported: the cause that the owner's status has for this child
+    Return None if pods cannot explain why the child is not ready.
+
+    :param last: the `Stall` from the previous reconcile of the owner
+    :param reported: the cause that the owner's status currently reports for this child
     """
     is_workload = (workload.api_version, workload.kind) in WORKLOADS
     if not is_workload or workload.deletion_timestamp or _is_healthy_job(workload):
         return None
     now, stall = attempt.clock.now(), last
     if stall is None or (stall.workload.uid, stall.workload.generation) != (workload.uid, workload.generation):
-        # After a restart, check the stored cause at once. Otherwise we would remove it, and add it again later.
+        # After a restart, check the cause in the status at once. Otherwise we would remove it and add it again later.
         cause = reported if last is None else ""
         stall = Stall(workload, state, now, now if cause else now + _FIRST_SECONDS, cause)
     elif stall.state != state:
@@ -68,7 +77,7 @@ def follow(last: Stall | None, workload: Object, state: Readiness, reported: str
         try:
             stall.cause = _search(workload, attempt.client_for(_REQUEST_SECONDS))
             if workload.kind == "Job" and state.state == "Failed":
-                stall.due = math.inf  # its pods no longer change
+                stall.due = math.inf  # the pods of a failed Job no longer change
         except InformersError as error:
             attempt.log.debug("cannot find out why %s %s is not ready: %s", workload.kind, workload.name, error)
             if isinstance(error, ForbiddenError):
@@ -78,7 +87,10 @@ def follow(last: Stall | None, workload: Object, state: Readiness, reported: str
 
 
 def _is_healthy_job(workload: Object) -> bool:
-    """Whether it is a Job that is suspended, or whose pods all run. Its status changes when that ends."""
+    """Return whether `workload` is a Job that is suspended, or whose active pods are all ready.
+
+    Such a Job needs no polling, because its status changes when it leaves that state.
+    """
     status = workload.get("status") or {}
     return bool(workload["spec"].get("suspend")) or 0 < status.get("active", 0) <= status.get("ready", 0)
 
@@ -90,9 +102,9 @@ def _search(workload: Object, client: Client) -> str:
     )
     if not (pods := _suspects(workload, [*listed])):
         # A Deployment reports pods that cannot be created in its status. The other kinds only record an event.
-        refusal = "" if workload.kind == "Deployment" else _event_message(workload, "FailedCreate", client)
+        rejection = "" if workload.kind == "Deployment" else _event_message(workload, "FailedCreate", client)
         # Drop the beginning of the message, which has a new random name at each attempt.
-        return refusal and f"a pod cannot be created: {re.sub(r'^.*? is (forbidden|invalid): ', '', refusal)}"
+        return rejection and f"a pod cannot be created: {re.sub(r'^.*? is (forbidden|invalid): ', '', rejection)}"
     if problem := next(filter(None, map(_problem, pods)), ""):
         return problem
     for container in container_statuses(pods[0]["status"]):
@@ -105,10 +117,11 @@ def _search(workload: Object, client: Client) -> str:
 
 
 def _suspects(workload: Object, pods: Sequence[Object]) -> list[Object]:
-    """Return the unready pods of a workload: only those of the new revision if there are any, and the oldest first."""
+    """Return the unready pods of a workload, oldest first. If the new revision has unready pods, return only those."""
     own = [pod for pod in pods if _belongs(pod, workload) and not pod.deletion_timestamp]
     own.sort(key=lambda pod: (pod.creation_timestamp or "", pod.name))
-    # A StatefulSet names its new revision in a field, and a Deployment in a message. Otherwise, go by the latest pod.
+    # A StatefulSet names its new revision in a status field, and a Deployment names it in a condition's message. If
+    # neither is found, use the revision of the newest pod.
     status = workload.get("status") or {}
     names = str([status.get("updateRevision"), status.get("conditions")])
     newest = [revision for revision in map(_revision, own) if revision and revision in names] or [*map(_revision, own)]
@@ -149,7 +162,10 @@ def _problem(pod: Object) -> str:
 
 
 def _event_message(obj: Object, reason: str, client: Client) -> str:
-    """Return the message of the latest event of `obj` with this reason. A repetition does not count as later."""
+    """Return the message of the most recently created Event of `obj` with this reason.
+
+    Events are ordered by their creation, so an old Event that is repeated does not become the most recent one.
+    """
     fields = f"involvedObject.uid={obj.uid},reason={reason}"
     events = client.resource(EVENT).list(
         namespace=obj.namespace, field_selector=fields, limit=_LIMIT, timeout=_REQUEST_SECONDS

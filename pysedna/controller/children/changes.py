@@ -1,8 +1,8 @@
-"""Distinguishes the author's changes to a manifest from the changes that admission made to the child. Pure.
+"""Pure functions that tell the author's changes to a manifest apart from admission's changes to the child.
 
-An admission policy may point the image of a new Job at a mirror. The field is immutable, so the server refuses the same
-manifest from then on. Neither the child nor its managedFields show the value that was sent, so an annotation records a
-short digest of each part of the manifest.
+For example, an admission policy may rewrite the image of a new Job to point to a mirror. The image is immutable, so
+from then on the server rejects our unchanged manifest. Neither the child nor its managedFields show the value that we
+sent. So we store a short digest of each part of the manifest in an annotation of the child.
 """
 
 from __future__ import annotations
@@ -21,7 +21,8 @@ from pysedna.controller.children.desired import Desired
 
 Path = tuple[str | int, ...]  # such as ("spec", "containers", 0)
 
-# Most kinds have their immutable fields right below the spec. In a pod they are mixed with mutable ones at any depth.
+# How many parts get a digest. Most kinds need few, because their immutable fields are directly below the spec. A pod
+# spec needs many, because it mixes immutable and mutable fields at any depth.
 _FEW_PARTS, _MANY_PARTS = 16, 512
 
 
@@ -32,7 +33,7 @@ def record(desired: Desired) -> str:
 
 
 def unchanged(desired: Desired, stored: Object) -> set[Path]:
-    """Return the paths of the parts that are as in the manifest that was last applied. () is the whole content."""
+    """Return the paths of the manifest's parts that are unchanged since the last apply. () is the whole content."""
     digests, paths = set(stored.annotations.get(tracking.PARTS, "").split()), set[Path]()
     for path, digest in _parts(desired):
         if digest in digests or path[:-1] in paths:
@@ -43,7 +44,7 @@ def unchanged(desired: Desired, stored: Object) -> set[Path]:
 def with_admitted_values(desired: Desired, stored: Object, manager: str) -> Json:
     """Return the content of the manifest, with the stored values for the parts that its author has not changed.
 
-    A value that another client has edited or removed is not among them: that is drift, and is repaired.
+    If another client has edited or removed a value, the manifest's value is used instead, so that drift is repaired.
     """
 
     def merge(value: Any, present: Any, ours: Json | None, theirs: Json | None, path: Path) -> Any:
@@ -68,7 +69,8 @@ def _parts(desired: Desired) -> Iterator[tuple[Path, str]]:
     queue = deque[tuple[Path, Any]]([((), fields.content(desired.manifest))])
     while queue:
         path, value = queue.popleft()
-        # Annotations are shown where the values of a Secret are hidden, and a digest would let readers guess them.
+        # Skip the values of a Secret. Tools that hide these values still show annotations, and a digest in an
+        # annotation would let a reader verify guesses of the values.
         if not desired.confidential_field or path[:1] not in ((), (desired.confidential_field,)):
             yield path, hashlib.sha256(msgspec.json.encode([path, value], order="sorted")).hexdigest()[:8]
         steps = sorted(value) if isinstance(value, dict) else range(len(value)) if isinstance(value, list) else ()

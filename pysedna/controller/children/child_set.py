@@ -1,4 +1,4 @@
-"""`ChildSet`: the children of one owner during one reconcile. It walks through their stages and waves."""
+"""`ChildSet`: manages the children of one owner during one reconcile, and applies them stage by stage."""
 
 from __future__ import annotations
 
@@ -34,14 +34,14 @@ from pysedna.controller.helpers.changes import merge_patch, with_changes
 from pysedna.controller.loop.caches import get_live
 from pysedna.controller.loop.request_pool import Task
 
-Given = Sequence[tuple[Child, Json]]  # the children of a stage, each also as plain data
+Given = Sequence[tuple[Child, Json]]  # the children of a stage, each paired with its JSON form
 
-_EDITABLE = ("labels", "annotations", "finalizers")  # in the metadata of a child that is passed back
-_DISCOVERY_SECONDS = 0.5  # until a kind whose CRD is established is served
+_EDITABLE = ("labels", "annotations", "finalizers")  # the metadata that the function may edit in a child it has read
+_DISCOVERY_SECONDS = 0.5  # how long to wait for the server to serve a kind whose CRD is already established
 
 
 class ChildSet:
-    """See the methods of `Context` of the same purpose. `outcomes` has an entry for each desired child."""
+    """Implements `Context.children` and `Context.apply_children`. `outcomes` has an entry for each desired child."""
 
     def __init__(self, owner: OwnerHandle, memory: Memory) -> None:
         self.owner = owner
@@ -51,19 +51,19 @@ class ChildSet:
         self.pruner = Pruner(self._client, self.failures)
         self.outcomes: dict[ChildId, Outcome] = {}
         self.is_complete = False
-        """Whether all desired children are known."""
+        """Whether the reconcile function has declared all desired children."""
         self._engine, self._attempt = owner.engine, owner.attempt
-        self._read: dict[tuple[str, str], Object] = {}  # what the reconcile may pass back, by uid and version
-        self._definitions: dict[tuple[str, str], Desired] = {}  # the CRDs among the children, by what they define
-        self._rules: dict[tuple[str, str], KindRules] = {}  # by group and kind, for the kinds of the desired children
-        self._unserved: list[ChildId] = []  # the children whose kind is about to be served
-        self._listed: dict[tuple[str, str], set[str]] = {}  # by group and kind, the uids that `current` has returned
+        self._read: dict[tuple[str, str], Object] = {}  # the children returned to the function, by uid and version
+        self._definitions: dict[tuple[str, str], Desired] = {}  # the desired CRDs, by the group and kind they define
+        self._rules: dict[tuple[str, str], KindRules] = {}  # the rules for the desired children, by group and kind
+        self._unserved: list[ChildId] = []  # the children whose kind the server is about to serve
+        self._listed: dict[tuple[str, str], set[str]] = {}  # the uids that `current` has returned, by group and kind
         self._failed_writes: list[FailedWrite] = []
-        self._earlier_failures = 0  # how many of those are from earlier calls of `apply`
+        self._earlier_failures = 0  # how many of `_failed_writes` are from earlier calls of `apply`
         self._has_final_call = self._has_failed = self._has_waiting_stage = False
 
     def before_function(self) -> None:
-        """Note which generations of the children the function can see, see `KindRules.needs_current_view`."""
+        """Record the children's generations before the reconcile function runs, see `KindRules.needs_current_view`."""
         for kind in self._engine.kinds:
             if rules_for(kind.group, kind.kind).needs_current_view:
                 stored = self._engine.kinds.stored(self.owner.latest, kind)
@@ -81,7 +81,7 @@ class ChildSet:
         return sorted(children, key=lambda child: child.key)
 
     def paused(self) -> list[ChildId]:
-        """Return the children that are paused, whether they are desired or not. Call it after the function."""
+        """Return the paused children, whether desired or not. Call this after the reconcile function has returned."""
         paused = [child for child in self._stored_afterwards if is_paused(child.obj)]
         return sorted(
             child.id for child in paused if tracking.relation(child.obj, self.owner.latest) in tracking.LISTED
@@ -89,8 +89,8 @@ class ChildSet:
 
     def apply(self, stages: Sequence[Iterable[Child]], *, prune: bool) -> Children:
         """See `Context.apply_children`. A write that fails does not raise, but is listed in the result."""
-        # If this call raises halfway and the function catches the error, we know only some of the desired children, and
-        # must not prune. So assume failure until all of them have been handled.
+        # If this call raises halfway and the reconcile function catches the error, we know only some of the desired
+        # children, and must not prune. So assume failure until all children of this call have been handled.
         failed_before, self._has_failed = self._has_failed, True
         if self._has_final_call:
             raise ValueError(
@@ -114,15 +114,18 @@ class ChildSet:
         return self._writer.needs_another_reconcile()
 
     def escalate(self) -> None:
-        """Raise the first error of the writes that have failed in the last call of `apply`, see `failures`."""
+        """Raise the error of the first write that failed in the last call of `apply`, if any. See `failures`."""
         self.failures.escalate(self._failed_writes[self._earlier_failures :])
 
     def has_failed_with(self, error: BaseException) -> bool:
-        """Whether `error` is the reason why a desired child could not be written."""
+        """Return whether `error` is the reason why a desired child could not be written."""
         return any(error is outcome.error for outcome in self.outcomes.values())
 
     def prune(self) -> None:
-        """Delete the children that are not desired, if all desired ones are known. Call it after the reconcile."""
+        """Delete the children that are no longer desired. Call this after the reconcile function has returned.
+
+        Nothing is deleted unless the function has declared all desired children.
+        """
         if self.is_complete and not self._has_failed:
             failed = self.pruner.prune(
                 self._stored_afterwards, self.outcomes, self._listed, only_obstacles=self._has_waiting_stage
@@ -134,29 +137,38 @@ class ChildSet:
                     rules.after_prune(of_kind)
 
     def forget_all(self) -> None:
-        """Clean up the records (such as that of completed Jobs) in the annotations of an owner that has opted out."""
+        """Clean up our annotations on an owner that has opted out, such as the record of its completed Jobs."""
         for rules, _ in self._record_keepers():
             rules.after_prune(())
 
     def after_deletion(self, seen: Policy | None) -> None:
-        """See `KindRules.after_deletion`. `seen` is what the events of the owner have proved."""
+        """Call `KindRules.after_deletion` for each kind that keeps a record in the owner.
+
+        :param seen: the deletion policy that the watch events of the owner have shown, if any
+        """
         for rules, _ in self._record_keepers():
             rules.after_deletion(lambda: self.pruner.is_cascade(seen))
 
     @cached_property
     def _stored_afterwards(self) -> list[Stored]:
-        """The cached children when the function has returned. Any later change causes another reconcile."""
+        """The cached children after the reconcile function has returned. A later change triggers another reconcile."""
         return self._engine.kinds.stored(self.owner.latest)
 
     def _record_keepers(self) -> Iterator[tuple[KindRules, list[Outcome]]]:
-        """Yield the rules and the outcomes of each kind that keeps a record in the owner, or may have to begin one."""
+        """Yield the rules and the outcomes of each kind that keeps a record in an annotation of the owner.
+
+        A kind is included if the owner already has its annotation, or if a child of that kind is desired.
+        """
         annotations = self.owner.obj.annotations
         for kind, rules in SPECIAL_KINDS.items():
             if rules.record_prefix and (kind in self._rules or rules.record_prefix + self._engine.name in annotations):
                 yield rules(self._client), [each for each in self.outcomes.values() if each.id[:2] == kind]
 
     def _failed_deletions(self) -> list[FailedWrite]:
-        """Return the failed deletions of earlier reconciles. This one prunes only after the function has returned."""
+        """Return the deletions that failed in earlier reconciles.
+
+        The current reconcile has not deleted anything yet, because it prunes only after the function has returned.
+        """
         if not (failed := self._client.memory.retries.failed_deletions(self.owner.latest)):
             return []
         present = {each.id for each in self._engine.kinds.stored(self.owner.latest) if not each.obj.deletion_timestamp}
@@ -164,7 +176,7 @@ class ChildSet:
 
     def _hand_out(self, children: Sequence[Object]) -> None:
         for child in children:
-            # The function may edit a child and pass it back. We then need the original to find the edit.
+            # The function may edit this child and pass it to `apply_children`. Keep the original to find the edit.
             self._read[child.uid, child.resource_version] = child
             self._attempt.seen_secrets.add((child.api_version, child.kind), child)
 
@@ -175,7 +187,7 @@ class ChildSet:
         return [[(child, self._to_json(child)) for child in stage] for stage in stages]
 
     def _declare(self, given: Sequence[Given]) -> list[list[Desired]]:
-        """Check all children before the first is written."""
+        """Validate all children before any is written, and register them as desired."""
         for child, data in chain(*given):
             if data["kind"] == CRD[1] and (kind := defined_kind(data)):
                 self._definitions[kind] = self._desired(child, data)
@@ -231,7 +243,10 @@ class ChildSet:
         return info.namespaced, "scale" in info.subresources
 
     def _origin(self, child: Desired, metadata: Json) -> Object | None:
-        """Return the stored child that the reconcile has passed back; None for a manifest or a copy of another one."""
+        """Return the stored child that the function has read and passed to `apply_children` as `child`.
+
+        Return None if `child` is a new manifest, or a copy of a different object.
+        """
         if not (uid := metadata.get("uid")):
             return None
         version = metadata.get("resourceVersion", "")
@@ -294,7 +309,10 @@ class ChildSet:
         )
 
     def _cached(self, child: Desired) -> Object | None:
-        """Return the last known state of a child. If the cache lags and misses it, the creation gets a conflict."""
+        """Return the last known state of a child.
+
+        If the cache lags and does not have an existing child, our attempt to create the child gets a conflict.
+        """
         owned = self._engine.kinds[child.kind]
         stored = owned.cached(child.id.key)
         if stored is not None and owned.owns.is_partial:
@@ -302,7 +320,7 @@ class ChildSet:
         return child.read if stored is None else stored
 
     def _is_due(self, child: Desired, unwritten: Mapping[Address, ChildId]) -> bool:
-        """Whether `child` needs a write and can be written now. If it has to wait, its outcome says why."""
+        """Return whether `child` needs a write and can be written now. If it has to wait, its outcome says why."""
         outcome = self.outcomes[child.id]
         stored, owner, rules = outcome.stored, self.owner.latest, self._rules[child.id[:2]]
         lacks_finalizer = plan.needs_finalizer(owner, child) and self._engine.finalizer not in owner.obj.finalizers
@@ -316,8 +334,8 @@ class ChildSet:
         if is_current and not lacks_finalizer:
             self._client.memory.fights.rest(child.id)
             return False
-        # Hold back a child that refers to one that we could not write. If a Secret has turned out to belong to another
-        # owner, for example, our pod would otherwise mount it.
+        # Postpone a child that refers to another child that we could not write. For example, if a Secret has turned out
+        # to belong to another owner, our pod must not mount that Secret.
         if unwritten and (needed := [address for address in references(child.manifest) if address in unwritten]):
             outcome.waiting = f"it depends on {unwritten[min(needed)]}"
         definition = None if self._attempt.dry_run else self._definitions.get(child.id[:2])
@@ -325,8 +343,8 @@ class ChildSet:
             outcome.waiting = f"it waits for {definition.id}"
             if crd and readiness(crd).state == "InProgress":
                 self._unserved.append(child.id)
-        # Some custom objects still wait for their CRD. If we created the webhook first, it would reject them until its
-        # own server is running.
+        # Postpone a new webhook while custom objects still wait for their CRD. If we created the webhook first, the
+        # API server would reject those objects until the webhook's server is running.
         if stored is None and self._unserved and wave_of(child.id) is Wave.WEBHOOKS:
             outcome.waiting = f"it waits for {min(self._unserved)}"
         return not outcome.waiting
@@ -344,7 +362,7 @@ class ChildSet:
             self._writer.converge(child, outcome, rules)
             if outcome.stored is not None and rules.needs_follow_up(child, outcome.stored):
                 waiting = outcome.waiting or rules.follow_up(child, outcome.stored)
-                if not self._attempt.dry_run:  # nothing that a follow-up waits for can happen in a dry run
+                if not self._attempt.dry_run:  # a dry run stores nothing, so the wait would never end
                     outcome.waiting = waiting
         except Postponed as reason:
             outcome.waiting = str(reason)
@@ -357,12 +375,13 @@ class ChildSet:
 
 
 def _edit(read: Object, child: Child, data: Json) -> Json:
-    """Return a merge patch with what the reconcile has changed in `child`, which it got as `read`."""
+    """Return a merge patch with the changes that the reconcile function made to `read` to produce `child`."""
     stored = read.to_dict()
     before = stored if isinstance(child, Mapping) else to_json(from_object(read, type(child)))
     if before == data:
         return {}
-    # A model drops unknown fields and adds defaults. Send both sides through it, so that neither looks like an edit.
+    # A model drops unknown fields and adds defaults. Treat the old and the new state alike, so that these differences
+    # do not look like edits.
     patch = merge_patch(with_changes(stored, before, before), with_changes(stored, before, data))
     patch.pop("status", None)
     metadata = {name: value for name, value in patch.pop("metadata", {}).items() if name in _EDITABLE}

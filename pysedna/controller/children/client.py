@@ -16,11 +16,11 @@ from pysedna.controller.helpers.ownership import write_checked
 from pysedna.controller.loop.guarded_backend import is_held
 from pysedna.controller.loop.own_versions import ABSENT
 
-_UNWATCHED_SECONDS = 10.0  # between two checks whether a child that is not cached is gone
+_UNWATCHED_SECONDS = 10.0  # how often to check whether a terminating child that is not cached is gone
 
 
 class ChildClient:
-    """The requests for the children of one owner during one reconcile. Thread-safe."""
+    """Sends the requests for the children of one owner during one reconcile. Thread-safe."""
 
     def __init__(self, owner: OwnerHandle, memory: Memory) -> None:
         self.owner, self.memory = owner, memory
@@ -28,7 +28,7 @@ class ChildClient:
         self._resources: dict[tuple[str, str], Resource] = {}
 
     def resource(self, kind: tuple[str, str]) -> Resource:
-        """Return the resource of a kind. Its objects have their managedFields."""
+        """Return the resource of a kind, configured to keep the managedFields of the objects that it returns."""
         if kind not in self._resources:
             self._resources[kind] = self._attempt.client.resource(kind).with_managed_fields()
         return self._resources[kind]
@@ -36,7 +36,7 @@ class ChildClient:
     def send(self, kind: GroupVersionKind, child: ChildId, write: Write, *, quietly: bool = False) -> Object | None:
         """Send one write, and return the child as the server has stored it; None if the child is gone.
 
-        :param quietly: if the write is an apply, its event causes no reconcile
+        :param quietly: if the write is an apply, drop its watch event so that it triggers no reconcile
         """
         self.owner.check_not_deleted_meanwhile()
         resource, manager = self.resource(kind), write.manager or self._engine.name
@@ -49,7 +49,7 @@ class ChildClient:
             stored = resource.patch(child.key, write.body, field_manager=manager)
         else:
             # An apply always rejects unknown fields. Field validation would only add a check for duplicate keys, which
-            # we cannot have, and makes the server parse the body twice.
+            # our JSON cannot contain, and it would make the server parse the body twice.
             apply = partial(resource.apply, write.body, field_manager=manager, force=True, field_validation="Ignore")
             before = version if "uid" in write.body["metadata"] else ABSENT
             kinds = self._engine.kinds
@@ -59,7 +59,10 @@ class ChildClient:
         return stored
 
     def change(self, child: Object, decide: Callable[[Object], Write | None]) -> Object | None:
-        """Send the deletion or patch that `decide` returns for `child`, or for a newer state. Return what is left."""
+        """Send the deletion or patch that `decide` returns for `child`. Return the resulting child, or None if gone.
+
+        If `child` turns out to be stale, `decide` is called again with the live state.
+        """
 
         def write(current: Object | None) -> Object | None:
             if current is None or current.uid != child.uid:
@@ -71,7 +74,10 @@ class ChildClient:
         return write_checked(self.resource(kind), child.key, child, write)
 
     def check_creatable(self, kind: tuple[str, str], body: Json) -> None:
-        """Raise if `body` is invalid even for a new object. We never delete a child that we could not create again."""
+        """Raise if the server would reject `body` even as a new object.
+
+        This check keeps us from deleting a child that we could not create again.
+        """
         try:
             self.resource(kind).create(body, dry_run=True)
         except ApiError as error:

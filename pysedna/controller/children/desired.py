@@ -1,4 +1,4 @@
-"""`Desired`: a child as the reconcile wants it, validated and normalized. Pure."""
+"""`Desired`: the validated and normalized manifest of a desired child. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pysedna.controller.children.order import CRD
 from pysedna.controller.children.tracking import ChildId, Owner, without_tracking
 from pysedna.controller.loop.watches import Owns
 
-Address = tuple[str, str]  # where to look, usually a namespace, and a name
+Address = tuple[str, str]  # a scope (usually a namespace) and a name, by which one object can refer to another
 _ANYWHERE, _NAMESPACES = "*", "/"
 
 _COPIED = ("labels", "annotations", "finalizers", "ownerReferences")
@@ -29,14 +29,15 @@ _METADATA = frozenset(("name", "generateName", "namespace", *_COPIED, *_SET_BY_S
 class Desired:
     """A child that was passed to `Context.apply_children`.
 
-    :param manifest: without marks, status, and the fields that the server sets
-    :param digest: of the manifest. Stored in the child, it shows whether the manifest has changed since it was applied.
-        It is the same after a restore
-    :param owns: the declaration of its kind
-    :param scalable: whether the kind has the subresource scale
-    :param confidential_field: a top-level map whose values are not part of any digest
-    :param read: if the reconcile has passed back a stored child, that child. Its content is then left alone
-    :param edit: a merge patch with what the reconcile has changed in `read`
+    :param manifest: the child without tracking labels and annotations, status, and the fields that the server sets
+    :param digest: a hash of the manifest. It is stored in the child, to show whether the manifest has changed since it
+        was applied. Restoring the owner from a backup does not change the digest
+    :param owns: the `Owns` options of the child's kind
+    :param scalable: whether the kind has the scale subresource
+    :param confidential_field: the name of a top-level map whose values are left out of all digests
+    :param read: the stored child, if the reconcile function has read it and passed it to `apply_children`. The
+        manifest is then not applied, and only `edit` is written
+    :param edit: a merge patch with the changes that the reconcile function has made to `read`
     """
 
     id: ChildId
@@ -64,9 +65,10 @@ def desired(
     normalize: Callable[[Json], None] = lambda manifest: None,
     confidential_field: str = "",
 ) -> Desired:
-    """Return `child` with the name and namespace of `owner` unless it has its own. Raises ValueError or TypeError.
+    """Validate and normalize `child`. Its name and namespace default to the name and namespace of `owner`.
 
-    `normalize` and `confidential_field` come from the `KindRules` of the child.
+    `normalize` and `confidential_field` come from the `KindRules` of the child. An invalid child raises ValueError or
+    TypeError.
     """
     manifest = _normal({name: value for name, value in child.items() if name != "status"})
     given, kind = manifest.get("metadata") or {}, manifest["kind"]
@@ -102,7 +104,10 @@ def desired(
 
 
 def references(obj: Json) -> set[Address]:
-    """Return the `addresses` of what `obj` may depend on: its Namespace, and the names in fields such as secretName."""
+    """Return the `addresses` of the objects that `obj` may depend on.
+
+    These objects are its Namespace, and the objects named in fields such as secretName.
+    """
     namespace = obj["metadata"].get("namespace", "")
     names = {name for field, value in obj.items() if field != "metadata" for name in _names(value)}
     places = (namespace, "") if namespace else (_ANYWHERE,)
@@ -129,10 +134,10 @@ def _names(value: Any) -> Iterator[str]:
 
 
 def _normal(value: Json | list[Any]) -> Any:
-    """Return a copy without nulls and marks.
+    """Return a copy of `value` without nulls, and without tracking labels and annotations at any depth.
 
-    None means "not set", as in a model: an applied null would take the field from its manager and reset it. A mark in a
-    pod template would restart the pods whenever it changes.
+    None means "not set", as in a model. Applying a null would take the field from its field manager and reset it.
+    A tracking annotation in a pod template would restart the pods whenever the annotation changes.
     """
     if isinstance(value, list):
         return [_normal(item) if type(item) in (dict, list) else item for item in value]
@@ -145,7 +150,7 @@ def _normal(value: Json | list[Any]) -> Any:
 
 
 def _drop_placeholders(child: ChildId, manifest: Json) -> None:
-    """Leave out the empty values that another controller fills in. Restoring them would undo its work."""
+    """Remove the empty placeholder values that another controller fills in, so that our apply does not reset them."""
     spec, clients = manifest.get("spec", {}), []
     if child[:2] == ("rbac.authorization.k8s.io", "ClusterRole"):
         if manifest.get("aggregationRule") and manifest.get("rules") == []:
@@ -157,5 +162,5 @@ def _drop_placeholders(child: ChildId, manifest: Json) -> None:
     elif child[:2] == ("apiregistration.k8s.io", "APIService"):
         clients = [spec]
     for client in clients:
-        if client.get("caBundle") in ("", "Cg=="):  # a line break, as in projects from earlier versions of Kubebuilder
+        if client.get("caBundle") in ("", "Cg=="):  # "Cg==" is a newline, the placeholder of older Kubebuilder projects
             del client["caBundle"]

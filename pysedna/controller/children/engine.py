@@ -14,14 +14,14 @@ from pysedna.controller.loop.own_versions import OwnVersions
 
 @dataclass(frozen=True, slots=True)
 class Engine:
-    """What the reconciles of one reconciler share. `name` and `adopt` are the options of `Manager.reconciler`."""
+    """The state shared by all reconciles of one reconciler. `name` and `adopt` are options of `Manager.reconciler`."""
 
     name: str
     adopt: Adopt
     kinds: OwnedKinds
     own_versions: OwnVersions
     has_opted_out: Callable[[Object], bool]
-    """Whether the option `manages` rejects an object."""
+    """Returns whether an object has opted out, which means that the option `manages` rejects it."""
 
     @property
     def finalizer(self) -> str:

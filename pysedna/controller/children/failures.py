@@ -1,13 +1,14 @@
-"""`WriteFailures`: the one way in which the writes of children fail.
+"""`WriteFailures`: the single place that handles failed writes of children.
 
-Every write and every deletion of a child is sent through `WriteFailures.send`. If one fails, the others go on. The
-failure is collected, and that write gets a backoff of its own, see `retries`.
+Every write and every deletion of a child is sent through `WriteFailures.send`. If one write fails, the other writes are
+still sent. The failure is collected, and the failed write gets a backoff of its own, see `retries`.
 
-With ``check=False`` the function gets the failures as values; otherwise `escalate` raises the first of them. Who
-retries the write depends on how the reconcile ends:
+With ``check=False``, the reconcile function receives the failures as values. Otherwise `escalate` raises the first
+failure. How a write is retried depends on how the reconcile ends:
 
-- If the reconcile returns, the write waits for its own backoff, and the reconcile is requeued for that time.
-- If the reconcile raises, the controller retries all of it. So the backoff of each escalated write ends.
+- If the reconcile returns, the write waits for its own backoff, and the key is requeued for the end of that backoff.
+- If the reconcile raises, the controller retries the whole reconcile with the controller's backoff. So we end the
+  separate backoff of each write that was passed to `escalate`.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ class WriteFailures:
 
     def __init__(self, owner: OwnerHandle, retries: Retries) -> None:
         self.are_handled = False
-        """Whether the function's last call of `Context.apply_children` has asked for failures as values."""
+        """Whether the last call of `Context.apply_children` had ``check=False``, so the caller handles failures."""
         self._owner, self._retries = owner, retries
         self._pending: dict[Request, _Pending] = {}
         self._escalated: list[Request] = []
@@ -47,7 +48,7 @@ class WriteFailures:
         return [each.delay for each in self._pending.values()]
 
     def send(self, writes: Mapping[Request, Task]) -> dict[Request, FailedWrite]:
-        """Send independent writes, except those that wait for their backoff. Return the writes that are not done."""
+        """Send independent writes, skipping any that are in backoff. Return the writes that failed or were skipped."""
         errors = self._retries.send(owner := self._owner.latest, writes, self._owner.attempt.run_all)
         failed = {request: write for request in writes if (write := self._retries.failed_write(owner, request))}
         for request, write in failed.items():
@@ -55,14 +56,14 @@ class WriteFailures:
         return failed
 
     def escalate(self, failed: Collection[FailedWrite]) -> None:
-        """Raise the first error of these writes, if there is one."""
+        """Raise the error of the first write in `failed`, if there is one."""
         if failed and (requests := [request for request, each in self._pending.items() if each.write in failed]):
             self._escalated += requests
             self._pending |= {request: self._pending[request]._replace(error=None) for request in requests}
             raise self._pending[requests[0]].write.error.with_traceback(None)
 
     def has_escalated(self, error: BaseException) -> bool:
-        """Whether `error` comes from a failed write of a child, and was raised by `escalate`."""
+        """Return whether `error` comes from a failed write of a child, and was raised by `escalate`."""
         return any(self._pending[request].write.error is error for request in self._escalated)
 
     def leave_to_controller(self) -> None:

@@ -1,8 +1,11 @@
-"""Reads and rewrites the managedFields of a child. Pure.
+"""Pure functions that read and rewrite the managedFields of a child.
 
-Server-side apply removes a field that we no longer send only if we are its last manager, and never one that we have not
-managed. So to remove or keep a field, we patch the managedFields before the apply. kubectl's ``csaupgrade`` and
-Flux's ``ssa`` do the same when they take over from client-side apply.
+When we stop sending a field, server-side apply removes the field only if we are its last remaining field manager. It
+never removes a field that we did not manage. So to control whether a field is removed or kept, we patch the
+managedFields before the apply. kubectl's ``csaupgrade`` and Flux's ``ssa`` do the same when they take over from
+client-side apply.
+
+A *member* is a key in the FieldsV1 format, such as "f:spec" for a field or 'k:{"name":"web"}' for a list item.
 """
 
 from __future__ import annotations
@@ -19,9 +22,9 @@ from informers.objects import unix_time
 
 Path = tuple[str, ...]  # members of FieldsV1, such as ("f:spec", "f:replicas")
 
-_BEFORE_FIRST_APPLY = "before-first-apply"  # the server's name for the writer of an object without managedFields
+_BEFORE_FIRST_APPLY = "before-first-apply"  # the manager that the server assigns if an object had no managedFields
 HEAD = ("apiVersion", "kind", "metadata")
-# The cluster fills these in, but after a restore they look as if the writer of the manifest had set them. If we
+# The cluster fills in these fields, but after a restore they look as if the writer of the manifest had set them. If we
 # inherited them, our next apply would remove them.
 _NOT_INHERITED = (
     *("f:caBundle", "f:clusterIP", "f:clusterIPs", "f:finalizers", "f:healthCheckNodePort", "f:nodePort"),
@@ -36,7 +39,7 @@ def applied(stored: Json, manager: str) -> Json | None:
 
 
 def of_others(stored: Json, manager: str) -> Json:
-    """Return the fields of all other entries, as FieldsV1."""
+    """Return the fields of all managedFields entries except the Apply entry of `manager`, as FieldsV1."""
     ours, fields = _apply_entry(_entries(stored), manager), Json()
     for entry in _entries(stored):
         if entry is not ours:
@@ -45,16 +48,20 @@ def of_others(stored: Json, manager: str) -> Json:
 
 
 def members(value: Json | list[Any], fields: Json) -> list[tuple[Any, str]]:
-    """Return the keys of a map, or the indexes of a list's items in `fields`, each with its name in FieldsV1."""
+    """Return pairs of a map key or list index of `value` and its FieldsV1 member.
+
+    For a list, only the items that appear in `fields` are returned.
+    """
     if isinstance(value, dict):
         return [(name, f"f:{name}") for name in value]
     return [(value.index(item), member) for member in fields if (item := part_of(value, member)) is not None]
 
 
 def after_apply(stored: Any, manifest: Any, ours: Json, theirs: Json) -> Any:
-    """Return `stored` after a server-side apply of `manifest`, without the defaults.
+    """Predict the state of `stored` after a server-side apply of `manifest`. Server defaults are not added.
 
-    :param ours: the fields that the applier manages, as FieldsV1; `theirs` are those of all other managers
+    :param ours: the fields that the applier manages, as FieldsV1
+    :param theirs: the fields that all other managers manage, as FieldsV1
     """
     known = [member for member in ours | theirs if member != "."]
     if not known or type(stored) is not type(manifest):
@@ -63,7 +70,7 @@ def after_apply(stored: Any, manifest: Any, ours: Json, theirs: Json) -> Any:
     for step, member in members(manifest, ours | theirs):
         part = part_of(stored, member)
         result[step] = after_apply(part, manifest[step], ours.get(member, {}), theirs.get(member, {}))
-    # What the manifest lacks is removed only if the applier manages it, and no other manager does.
+    # A field that the manifest lacks is removed only if the applier manages it, and no other manager does.
     if isinstance(stored, dict):
         for name in stored.keys() - manifest.keys():
             member, value = f"f:{name}", stored[name]
@@ -77,7 +84,7 @@ def after_apply(stored: Any, manifest: Any, ours: Json, theirs: Json) -> Any:
         return result
     replaced = [part_of(stored, member) for member in known if member not in theirs or part_of(manifest, member)]
     foreign = [part_of(stored, member) for member in theirs]
-    # An item without a manager has no known key. Most lists use the name.
+    # If a list item has no manager, managedFields do not tell us its merge key. Assume "name", which most lists use.
     names = {item.get("name") for item in manifest if isinstance(item, dict)} - {None}
     for position, item in enumerate(stored):
         is_desired = item in manifest or (item not in foreign and isinstance(item, dict) and item.get("name") in names)
@@ -87,18 +94,22 @@ def after_apply(stored: Any, manifest: Any, ours: Json, theirs: Json) -> Any:
 
 
 def was_created_by(stored: Json, manager: str) -> bool:
-    """Whether an apply of `manager` has created the object. In a restored one, that apply is older than the object."""
+    """Return whether the object was created by an apply of `manager`, rather than restored from a backup.
+
+    In a restored object, the time of our apply is earlier than the creationTimestamp.
+    """
     entry = _apply_entry(_entries(stored), manager)
-    # The server notes the time of the apply first, and the next second may begin before it sets the creationTimestamp.
+    # Allow a difference of one second, because the server records the time of the apply before the creationTimestamp.
     created = unix_time(stored["metadata"]["creationTimestamp"], 0.0)
     return entry is not None and unix_time(entry.get("time", ""), 0.0) >= created - 1
 
 
 def lost(manifest: Any, fields: Mapping[str, Any] | None, stored: Any) -> Path | None:
-    """Return the first part of an applied `manifest` that is not among our `fields`, and has another `stored` value.
+    """Return the path of the first field of `manifest` that another client has changed or removed, or None.
 
-    Values alone cannot tell, because the server and its webhooks rewrite them (``0.5`` becomes ``500m``). But if
-    another client changes or removes a field, the server takes it from its manager.
+    Such a field has a different value in `stored`, and is no longer among the `fields` that we manage. Comparing values
+    is not enough, because the server and its webhooks rewrite values (``0.5`` becomes ``500m``). Ownership shows the
+    difference: if another client changes or removes a field, the server takes the field away from its previous manager.
     """
     if manifest == stored:
         return None
@@ -126,7 +137,7 @@ def lost(manifest: Any, fields: Mapping[str, Any] | None, stored: Any) -> Path |
 
 
 def describe_loss(stored: Json, path: Path, manager: str) -> str:
-    """Say who has taken the field at `path` from `manager`: "kubectl-edit changed spec.replicas"."""
+    """Describe who has taken the field at `path` from `manager`, as in "kubectl-edit changed spec.replicas"."""
     field = "".join(f".{member[2:]}" if member[0] == "f" else f"[{_item_name(member)}]" for member in path)[1:]
     others = [entry for entry in _entries(stored) if entry.get("manager") != manager and _has(entry, path)]
     if not others:
@@ -135,10 +146,11 @@ def describe_loss(stored: Json, path: Path, manager: str) -> str:
 
 
 def inherit(stored: Json, manifest: Json, manager: str, *, all_content: bool) -> list[Json] | None:
-    """Return managedFields in which `manager` replaces the former writers of `manifest`; None if there are none.
+    """Return managedFields in which `manager` takes over from the former writers of `manifest`, or None if none exist.
 
-    It gets the fields that the manifest sets. With `all_content` it gets their other content too, which the next apply
-    then removes. Otherwise that content has no manager, like a default, and stays.
+    `manager` gets the fields that the manifest sets. With `all_content`, it also gets the former writers' other fields
+    outside the metadata, so that the next apply removes them. Without `all_content`, those other fields are left
+    without a manager, like defaults, and stay in the object.
     """
     entries = _entries(stored)
     ours = _apply_entry(entries, manager)
@@ -167,7 +179,10 @@ def inherit(stored: Json, manifest: Json, manager: str, *, all_content: bool) ->
 
 
 def release_replicas(entries: Sequence[Json], manager: str) -> list[Json] | None:
-    """Return `entries` without the claim of `manager` to spec.replicas, which then stays; None if it has none."""
+    """Return `entries` in which `manager` no longer manages spec.replicas, or None if it does not manage that field.
+
+    The next apply then leaves the stored value of spec.replicas unchanged.
+    """
     if not _has(_apply_entry(entries, manager) or {}, ("f:spec", "f:replicas")):
         return None
     result = copy.deepcopy([*entries])
@@ -179,7 +194,7 @@ def release_replicas(entries: Sequence[Json], manager: str) -> list[Json] | None
 
 
 def restrict(stored: Json, manifest: Json, manager: str) -> list[Json]:
-    """Return managedFields in which `manager` has only fields of `manifest`. Its other fields stay unmanaged."""
+    """Return managedFields in which `manager` keeps only the fields of `manifest`, and gives up its other fields."""
     ours = _apply_entry(entries := _entries(stored), manager)
     return [
         entry | {"fieldsV1": _desired_fields(manifest, entry.get("fieldsV1", {}), stored)} if entry is ours else entry
@@ -188,25 +203,29 @@ def restrict(stored: Json, manifest: Json, manager: str) -> list[Json]:
 
 
 def is_set_by(stored: Json, path: Path, manager: str) -> bool:
-    """Whether `manager` manages the field at `path`, through an apply or any other write."""
+    """Return whether `manager` manages the field at `path`, through an apply or any other write."""
     return any(entry.get("manager") == manager and _has(entry, path) for entry in _entries(stored))
 
 
 def move_to_version(stored: Json, old: str, new: str) -> list[Json] | None:
-    """Return managedFields in which the entries of the API version `old` have `new`; None if there are none.
+    """Return managedFields with the API version `old` replaced by `new`, or None if no entry has the version `old`.
 
-    An apply converts the object to the version of each entry, and fails if its CRD no longer has one of them.
+    During an apply, the server converts the object to the API version of each entry. The apply fails if one of these
+    versions has been removed from the CRD.
     """
     entries = [entry | {"apiVersion": new} if entry.get("apiVersion") == old else entry for entry in _entries(stored)]
     return entries if entries != _entries(stored) else None
 
 
-def claim_obstacles(stored: Json, manifest: Json, manager: str, refused: Iterable[str]) -> list[Json] | None:
-    """Return managedFields in which `manager` has what keeps a valid `manifest` from being applied; None if nothing.
+def claim_obstacles(stored: Json, manifest: Json, manager: str, rejected_fields: Iterable[str]) -> list[Json] | None:
+    """Return managedFields in which `manager` takes over the stored fields that block a valid `manifest`.
 
-    That is a default which no longer fits, such as the rollingUpdate of the strategy Recreate; `refused` has the fields
-    that the server has named. Or it is what an edit has put in place of our field: to the server, a new port number
-    removes our port and adds another, and an apply would keep both.
+    The next apply then removes these fields. Return None if no such field is found. There are two cases:
+
+    - A default no longer fits the manifest, such as rollingUpdate after the strategy has changed to Recreate.
+      `rejected_fields` lists the fields that the server has named in its error.
+    - Another client has replaced one of our fields. For example, the server treats an edited port number as the removal
+      of our port and the addition of another port, so an apply would keep both ports.
     """
     entries = copy.deepcopy(_entries(stored))
     if (ours := _apply_entry(entries, manager)) is None:
@@ -214,7 +233,7 @@ def claim_obstacles(stored: Json, manifest: Json, manager: str, refused: Iterabl
     fields = ours.setdefault("fieldsV1", {})
     before = copy.deepcopy(fields)
     others = [entry.get("fieldsV1", {}) for entry in entries if entry is not ours and not entry.get("subresource")]
-    for field in refused:
+    for field in rejected_fields:
         if re.fullmatch(r"\w+(\.\w+)+", field):
             _claim_extra(field.split("."), content(manifest), stored, fields, others)
     if fields == before:
@@ -240,7 +259,7 @@ def _claim_extra(names: list[str], manifest: Any, stored: Any, ours: Json, other
 
 
 def _claim_replacements(manifest: Any, ours: Json, theirs: Json, stored: Any) -> None:
-    """Move the additions of another manager to `ours`, in each map or list that lacks a part of `manifest`."""
+    """In each map or list that has lost a part of `manifest`, move the members that another manager added to `ours`."""
     if isinstance(manifest, dict) and isinstance(stored, dict):
         lacks = any(name not in stored and f"f:{name}" not in ours for name, value in manifest.items() if value != [])
     elif isinstance(manifest, list) and isinstance(stored, list):
@@ -258,7 +277,7 @@ def _claim_replacements(manifest: Any, ours: Json, theirs: Json, stored: Any) ->
 
 
 def _is_separate_item(item: object, manifest: object) -> bool:
-    """Whether an item of a list has a name that none of ours has, and so is an addition rather than an edit."""
+    """Return whether a list item was added rather than edited, which we assume if no manifest item has its name."""
     if not (isinstance(manifest, list) and isinstance(item, dict) and item.get("name")):
         return False
     names = [other.get("name") for other in manifest if isinstance(other, dict)]
@@ -293,7 +312,7 @@ def _has(entry: Json, path: Path) -> bool:
 
 
 def _shares(value: Any, fields: Json) -> bool:
-    """Whether `fields` has a part of `value`, or the map that holds one."""
+    """Return whether `fields` includes a part of `value`, or shows that its manager created a map that `value` has."""
     for member, below in fields.items():
         part = part_of(value, member)
         created = "." in below and member not in ("f:labels", "f:annotations")
@@ -303,9 +322,9 @@ def _shares(value: Any, fields: Json) -> bool:
 
 
 def _desired_fields(value: Any, fields: Json, stored: Any) -> Json:
-    """Return the members of `fields` that `value` names, as an apply of it would record them.
+    """Return the members of `fields` that are present in `value`, in the form that an apply of `value` would record.
 
-    Those with another `stored` value are left out, so that `lost` finds them.
+    Members whose `stored` value differs from `value` are left out, so that `lost` reports them as drift.
     """
     result = {}
     for member, below in fields.items():

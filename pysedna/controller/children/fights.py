@@ -1,10 +1,11 @@
-"""Detects a child that we have to write again and again, and throttles those writes.
+"""Detects a *fight*, in which we have to write the same child again and again, and throttles those writes.
 
-Either its manifest has a random value or the time in it, so that every reconcile changes it. Or another controller
-undoes our write, at once or an hour later.
+A fight has one of two causes. Either the manifest contains a random value or the current time, so that every reconcile
+changes it. Or another controller undoes our write, at once or an hour later.
 
-A manifest may also change often for good reasons. What sets that apart is a reconcile that finds nothing to write, see
-`Fights.rest`. So the first write for a cause causes no further reconcile, but each repeated write does.
+A manifest may also change often for good reasons. The difference is that a reconcile between two such changes finds
+nothing to write, see `Fights.rest`. To give that reconcile a chance to happen, a repeated write for the same cause
+triggers another reconcile. The first write for a cause does not.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ from pysedna.controller.children.plan import CHANGED, EDITED, MISSING, Write, wi
 from pysedna.controller.children.tracking import ChildId, Owner
 from workqueue import Clock
 
-ROUNDS = 10  # writes for the same cause without a delay
+ROUNDS = 10  # how many writes for the same cause are sent before throttling begins
 FIRST_DELAY, LONGEST_DELAY = 5.0, 300.0
 _RESET_AFTER = 7200.0  # seconds without a write, after which the count starts again
 
@@ -30,7 +31,10 @@ class _Fight(NamedTuple):
 
 
 class Fights:
-    """Counts the writes of one owner's children by their cause. A new spec of the owner starts at 0. Thread-safe."""
+    """Counts the writes to one owner's children by cause. Thread-safe.
+
+    A change to the owner's spec resets the counts.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -48,12 +52,12 @@ class Fights:
         return max(0.0, fight.time + delay - self._clock.now())
 
     def is_repeated(self, owner: Owner, child: ChildId, write: Write) -> bool:
-        """Whether an earlier write of `child` for the same cause still counts."""
+        """Return whether `child` was written for the same cause before, and that count has not been reset."""
         with self._lock:
             return self._continued(owner, child, write) is not None
 
     def count(self, owner: Owner, child: ChildId, write: Write) -> bool:
-        """Count a write. Return whether the delays begin now."""
+        """Count a write, and return whether throttling begins with this write."""
         with self._lock:
             fight = self._continued(owner, child, write)
             rounds = 1 if fight is None else fight.rounds + 1
@@ -61,9 +65,13 @@ class Fights:
         return rounds == ROUNDS
 
     def rest(self, child: ChildId) -> None:
-        """Note that a child needs no write. Its manifest is stable then, but another controller may return.
+        """Record that a child needs no write.
 
-        Pods end and are evicted, so creating one again does not count as a fight once it has been seen to exist.
+        This shows that the manifest is stable, so the count of manifest changes is reset. The counts of drift repairs
+        are kept, because another controller may change the child again later.
+
+        Pods terminate and get evicted in normal operation. So once a Pod has been seen to exist, creating it again
+        does not count as a fight.
         """
         if not self._fights:
             return
@@ -75,7 +83,7 @@ class Fights:
                 self._fights[key] = fight._replace(was_stable=True)
 
     def retain(self, children: Container[ChildId]) -> None:
-        """Forget all other children."""
+        """Forget the counts of every child that is not in `children`."""
         with self._lock:
             self._fights = {key: fight for key, fight in self._fights.items() if key[0] in children}
 
@@ -95,7 +103,7 @@ class Fights:
 
 
 def describe(child: ChildId, write: Write) -> str:
-    """Explain why the writes of a child are slowed down."""
+    """Return a message that explains why the writes of a child are throttled."""
     if write.cause == CHANGED:
         return (
             f"{child} changes in every reconcile, so its writes are slowed down. If its manifest has a random value or "
@@ -108,7 +116,7 @@ def describe(child: ChildId, write: Write) -> str:
 
 
 def _edit(write: Write) -> int:
-    """Return a hash of what the reconcile has edited, which may be the value of a Secret."""
+    """Return a hash of the edit in `write`. The edit itself is not kept, because it may contain Secret data."""
     if write.cause != EDITED:
         return 0
     return hash(repr(with_version(write.body, {"resourceVersion": ""})))

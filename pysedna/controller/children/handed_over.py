@@ -1,8 +1,9 @@
-"""Finds the children that an earlier operator has left with a controller reference to the owner.
+"""Finds *handed over* children: objects that an earlier operator created with a controller reference to the owner.
 
-Such a child lacks our label until a reconcile has written it, so without `adopt` it is in no cache. If
-`Context.children` did not list it, a function that looks for generated names would create the child a second time. So
-we ask the server, but only until a reconcile has written all desired children of the owner.
+Such a child lacks our label until a reconcile has written it, so it is not cached unless the reconciler has the option
+`adopt`. If `Context.children` omitted the child, a reconcile function that generates names for its children would
+create a duplicate. So we list these children from the server, but only until a reconcile has written all desired
+children of the owner.
 """
 
 from __future__ import annotations
@@ -31,14 +32,14 @@ def find_handed_over(client: ChildClient, kind: tuple[str, str]) -> list[Stored]
 def _has_applied_all(client: ChildClient) -> bool:
     owner, memory = client.owner.latest, client.memory
     if memory.has_applied_all is None:
-        # The owner's status does not tell, so a child that we have written is the only sign of an earlier reconcile.
+        # The owner's status does not show whether all children were applied. Assume so if we have written any child.
         stored = client.owner.engine.kinds.stored(owner)
         memory.has_applied_all = any(tracking.relation(child.obj, owner) is Relation.OWN for child in stored)
     return memory.has_applied_all
 
 
 def _search(client: ChildClient, kind: tuple[str, str]) -> Iterator[Object]:
-    """List only metadata, so that the content of unrelated Secrets is never loaded."""
+    """Yield the handed over children of a kind. Only metadata is listed, so unrelated Secret data is never loaded."""
     owner, resource = client.owner.latest, client.resource(kind)
     owns, cache = client.owner.engine.kinds[kind]
     if cache.is_absent():

@@ -1,7 +1,8 @@
-"""`Memory`: all that a reconciler remembers of one object between its reconciles.
+"""`Memory`: everything that a reconciler keeps in memory about one object between reconciles.
 
-Only the reconcile of the object's key changes it, and the reconcile that finds the object gone drops it. A restart
-resets the backoffs, and forgets which creations may still be under way.
+Only reconciles of the object's own key change the memory, and the memory is dropped when a reconcile finds that the
+object is gone. A restart of the operator loses the memory. That resets the backoffs, and we no longer know which
+timed-out creations may still succeed.
 """
 
 from __future__ import annotations
@@ -15,25 +16,28 @@ from workqueue import Clock
 
 
 class Memory:
-    """The memory for the object with this uid."""
+    """The in-memory state for the owner with the uid `uid`."""
 
     def __init__(self, uid: str, clock: Clock) -> None:
         self.uid = uid
         self.fights = Fights(clock)
         self.retries = Retries(clock)
         self.followed_up: dict[ChildId, str] = {}
-        """For each child, the state for which `KindRules.follow_up` has finished. This only saves requests."""
+        """For each child, the state at which `KindRules.follow_up` last finished. Used only to avoid requests."""
         self.waiting_since: dict[ChildId, float] = {}
-        """For each child whose rules poll for something, the clock time at which they began."""
+        """For each child whose `KindRules` are polling for something, the clock time at which the polling began."""
         self.has_applied_all: bool | None = False
         """Whether a reconcile has ever written all desired children; None if that is not known. See `handed_over`."""
         self.searched_in_vain: set[tuple[str, str]] = set()
-        """The kinds of which the server has no child that an earlier operator has left. This only saves requests."""
+        """The kinds for which a search found no children of an earlier operator. Used only to avoid requests."""
         self.unanswered: dict[ChildId, tuple[str, str]] = {}
-        """The children outside its namespace whose creation has failed but may still be applied, with their kinds."""
+        """The children outside the owner's namespace whose create request failed but may still take effect.
+
+        The values are the kinds of these children.
+        """
 
     def retain(self, objects: Container[ChildId]) -> None:
-        """Forget what is remembered of the writes of all other objects."""
+        """Forget the state of every object that is not in `objects`."""
         self.fights.retain(objects)
         self.retries.retain(objects)
         self.followed_up = {child: state for child, state in self.followed_up.items() if child in objects}

@@ -1,6 +1,7 @@
-"""The order in which children are written and deleted. Pure.
+"""The order in which children are written and deleted. This module does no I/O.
 
-The children of a wave do not depend on each other, so they are written side by side. Helm and Flux sort by kind too.
+Children are grouped into waves by their kind, much as Helm and Flux sort objects by kind. The children of one wave do
+not depend on each other, so they are written concurrently.
 """
 
 from __future__ import annotations
@@ -17,13 +18,13 @@ CRD = ("apiextensions.k8s.io", "CustomResourceDefinition")
 
 
 class Wave(enum.IntEnum):
-    """A group of kinds. Lower ones are written first and deleted last."""
+    """A group of kinds. Waves with lower values are written first and deleted last."""
 
     DEFINITIONS = 0
-    NEEDS = 1  # of pods
-    BINDINGS = 2  # RBAC refuses a binding to a role that does not exist yet
-    WORKLOADS = 3  # and custom objects
-    WEBHOOKS = 4  # they would intercept the writes above before their server runs
+    NEEDS = 1  # objects that pods need, such as ConfigMaps; the default for built-in kinds
+    BINDINGS = 2  # RBAC rejects a binding to a role that does not exist yet
+    WORKLOADS = 3  # workloads and custom objects
+    WEBHOOKS = 4  # last, because a webhook would intercept the earlier writes before its server is running
 
 
 _KINDS = {
@@ -37,12 +38,12 @@ _WAVES = {kind: wave for wave, kinds in _KINDS.items() for kind in kinds.split()
 
 
 def is_custom_group(group: str) -> bool:
-    """Whether an API group is not one of those that Kubernetes reserves."""
+    """Return whether an API group is a custom group, rather than a group that Kubernetes reserves."""
     return "." in group and not group.endswith(".k8s.io")
 
 
 def defined_kind(crd: Mapping[str, Any]) -> tuple[str, str] | None:
-    """Return the group and the kind that a CRD defines; None if it does not say."""
+    """Return the group and the kind that a CRD defines, or None if its spec lacks them."""
     spec = crd.get("spec") or {}
     group, kind = spec.get("group"), (spec.get("names") or {}).get("kind")
     return (group, kind) if group and kind else None
@@ -54,10 +55,13 @@ def wave_of(child: ChildId) -> Wave:
 
 
 def waves(items: Iterable[T], id_of: Callable[[T], ChildId], *, deleting: bool = False) -> list[list[T]]:
-    """Group `items` into waves, in the order of writing or of `deleting`. Each keeps the order of `items`.
+    """Group `items` into waves, in the order for writing, or for deletion if `deleting` is set.
 
-    Bindings are written together with workloads that restart their pods, which saves a round trip: no container starts
-    that fast. A Job or a Pod may have only one try, so it waits for them.
+    Within a wave, the items keep their order.
+
+    To save a round trip, role bindings are normally written in the same wave as the workloads. That is safe because a
+    container takes longer to start than the binding takes to be written, and because most workloads restart a failed
+    pod. A Job or a Pod may get only one attempt, so if `items` contains one, the bindings are written first.
     """
     grouped: dict[Wave, list[T]] = {}
     for item in items:

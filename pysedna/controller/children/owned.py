@@ -1,7 +1,8 @@
-"""`OwnedKinds`: the caches of a reconciler's children, which tell what is stored for an owner.
+"""`OwnedKinds`: the caches of a reconciler's children, in which we look up the stored children of an owner.
 
-They select our label, so that owning Secrets does not load every Secret of the cluster. An object that has lost the
-label is found again only if a reconcile asks for it by name. So removing the label releases a child.
+The caches select objects by our label, so that owning Secrets does not load every Secret of the cluster. An object that
+has lost the label is found again only if a reconcile declares a child of that name. So a user can remove the label to
+release a child from the reconciler.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from pysedna.controller.loop.watches import Owns, Watch
 
 
 class OwnedKind(NamedTuple):
-    """A kind of children as it was declared, and its cache."""
+    """The `Owns` options and the cache of one kind of children."""
 
     owns: Owns
     cache: Cache
@@ -36,7 +37,11 @@ class OwnedKind(NamedTuple):
 
 
 def check_owns(owns: Sequence[Owns]) -> list[Owns]:
-    """Return `owns`, with custom kinds as optional if their CRD may be a child. Raises ValueError."""
+    """Validate `owns` and return it, or raise ValueError.
+
+    If the reconciler owns CRDs, all custom kinds are made optional, because their CRD may be a child that does not
+    exist yet.
+    """
     kinds = [kind_of(child.kind) for child in owns]
     policies: dict[tuple[str, str], object] = {}
     for kind, child in zip(kinds, owns, strict=True):
@@ -54,7 +59,7 @@ class OwnedKinds:
     """The kinds that one reconciler owns. Thread-safe.
 
     :param owners: the cache of the reconciled kind
-    :param adopt: cache the objects without our label too
+    :param adopt: whether to also cache the objects that do not have our label
     :param cache_of: returns the cache for a watch
     :param enqueue: queues the key of an owner
     """
@@ -91,7 +96,7 @@ class OwnedKinds:
             raise ValueError(f"{self._reconciler} does not own {' '.join(kind)}: add it to owns") from None
 
     def is_loading(self) -> bool:
-        """Whether a cache is about to get further children. One that cannot be filled does not count."""
+        """Return whether any cache is still loading children. A cache whose sync has failed does not count."""
         statuses = [owned.cache.informer.status() for owned in self._kinds.values()]
         return any(not status.synced and not status.last_error for status in statuses)
 
@@ -99,8 +104,8 @@ class OwnedKinds:
         """Return the cached objects that may be children of `owner`, of one kind or of all."""
         found: dict[str, Stored] = {}  # by uid: a kind may be cached in two API versions
         for owned in self._kinds.values() if kind is None else [self[kind]]:
-            # If a namespace has not synced yet, its children will trigger another reconcile later. That is too late for
-            # an owner that is being deleted, so use the lister then, which does not skip such namespaces.
+            # The cache skips namespaces that have not synced yet, and their children trigger another reconcile later.
+            # That is too late for an owner that is being deleted. In that case use the lister, which skips nothing.
             by_index = (owned.cache.informer.lister if owner.is_deleted else owned.cache).by_index
             for child in (*by_index(self._index, owner.obj.uid), *by_index(self._index, str(owner.obj.key))):
                 found.setdefault(child.uid, Stored(child, owned.owns))
@@ -140,12 +145,16 @@ class OwnedKinds:
 
 
 def _is_foreign(versions: OwnVersions, event: Event) -> bool:
-    """A predicate that drops the events for our own writes."""
+    """Return False for the events of our own quiet writes, so that this predicate drops them."""
     return event.new is None or not versions.absorb(event.old, event.new)
 
 
 def _index_values(child: Object) -> list[str]:
-    """Return the key of the owner that the marks name; without marks that fit, the uids of its owners."""
+    """Return the values under which a child is indexed.
+
+    These are the owner's key from the tracking annotations, if they name an owner, and the uids of the owner references
+    that the annotations do not cover.
+    """
     key = tracking.owner_key(child)
     uids = [reference.uid for reference in child.owner_references]
     return (

@@ -1,4 +1,4 @@
-"""`OwnerHandle`: the object that is reconciled, during one reconcile.
+"""`OwnerHandle`: reads and writes the reconciled object during one reconcile.
 
 A reconcile writes its object for several reasons: the finalizer, the annotations that record facts about children, and
 the status. All these writes go through the handle, which keeps each response. So every step of the reconcile sees the
@@ -26,20 +26,20 @@ _CONFLICTS = 3  # after this many conflicts, `update` raises the next one
 
 
 class OwnerHandle:
-    """Has the latest known version of the owner, and sends all writes of the owner. Thread-safe."""
+    """Holds the latest known version of the owner, and sends all writes to the owner. Thread-safe."""
 
     def __init__(self, obj: Object, engine: Engine, attempt: Attempt) -> None:
         self.engine, self.attempt = engine, attempt
         self.latest = Owner(obj, engine.name, engine.adopt)
-        """An immutable value for the pure planners. Each write and each conflict replaces it."""
+        """The latest known version, as an immutable value for `plan`. It is replaced after each write and conflict."""
         self.delays: list[float] = []
-        """When to reconcile again, in seconds, for work that no event will trigger, such as a throttled write."""
+        """Delays in seconds after which to reconcile again, for work that no event triggers (a throttled write)."""
         self._was_deleted_at_start = self.latest.is_deleted
         self._lock = threading.RLock()
 
     @property
     def obj(self) -> Object:
-        """The latest known version."""
+        """The latest known version of the owner."""
         return self.latest.obj
 
     def resource(self, client: Client | None = None) -> Resource:
@@ -54,8 +54,9 @@ class OwnerHandle:
     def check_not_deleted_meanwhile(self) -> None:
         """Raise Cancelled if a write of this reconcile has shown that the deletion of the owner has begun.
 
-        The function has computed its children for a living owner. They may have been orphaned since, and then they
-        must not be changed or deleted any more. The next reconcile finalizes the owner instead.
+        The reconcile function computed its children for an owner that was not being deleted. The deletion may have
+        orphaned those children, and orphans must not be changed or deleted. The next reconcile finalizes the owner
+        instead.
         """
         if self.latest.is_deleted and not self._was_deleted_at_start:
             raise Cancelled("the object has been deleted")
@@ -63,8 +64,8 @@ class OwnerHandle:
     def check_alive(self) -> None:
         """Raise Cancelled if the server shows a deletion of the owner that `latest` does not show yet.
 
-        Call it before a write that makes existing objects depend on the owner. If the owner has been deleted with
-        ``--cascade=orphan``, a new reference to it would get those objects deleted. client-go's
+        Call this method before a write that makes existing objects depend on the owner. If the owner has been deleted
+        with ``--cascade=orphan``, a new reference to the owner would get those objects deleted. client-go's
         RecheckDeletionTimestamp makes the same live read.
         """
         live = self.read_live()
@@ -81,9 +82,10 @@ class OwnerHandle:
     def patch(self, body: Json, *, client: Client | None = None, quietly: bool = True, **options: Any) -> None:
         """Send one merge patch, and keep the response.
 
-        :param quietly: the event for this write causes no reconcile, which would cut a ``requeue_after`` short. This
-            works only if `body` has the latest resourceVersion; otherwise the event may include changes by others
-        :param options: those of `Resource.patch`
+        :param quietly: drop the watch event for this write, because the reconcile that it triggers would cut a
+            ``requeue_after`` short. The event is dropped only if `body` has the latest resourceVersion, because
+            otherwise the event may include changes by other clients
+        :param options: keyword arguments for `Resource.patch`
         """
         with self._lock:
             current = self.obj
@@ -95,9 +97,9 @@ class OwnerHandle:
     def update(self, plan: Callable[[Object], Json | None], **options: Any) -> bool:
         """Send the merge patch that `plan` returns for the latest version. After a conflict, call `plan` again.
 
-        Return whether anything was written, which is not the case if `plan` returns None.
+        Return whether a patch was sent. Nothing is sent if `plan` returns None.
 
-        :param options: those of `patch`
+        :param options: keyword arguments for `patch`
         :raises Cancelled: the owner is gone
         """
         with self._lock:
@@ -144,7 +146,7 @@ class OwnerHandle:
 
     def warn(self, reason: str, message: str) -> None:
         """Log a warning about the owner, and record it as an event."""
-        # The recorder would not log it if the owner's earlier failures have used up the rate limit of its events.
+        # Log the warning here. The recorder would skip it if the owner has reached its rate limit for events.
         self.log(logging.WARNING, "%s: %s", reason, message)
         self.attempt.recorder.event(self.obj, "Warning", reason, message, log=False)
 

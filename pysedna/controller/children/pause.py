@@ -1,4 +1,4 @@
-"""The annotation that keeps a reconciler away from an object or from one of its children. Pure."""
+"""The pause annotation, which stops a reconciler from changing an object or one of its children."""
 
 from __future__ import annotations
 
@@ -10,9 +10,10 @@ from pysedna.controller.children.tracking import PAUSED
 def is_paused(obj: ObjectLike) -> bool:
     """Return whether an object has the annotation ``pysedna.io/paused``, with any value but "false".
 
-    `Manager.reconciler` and `Manager.task` check this. A function of `Manager.controller` has to call it.
+    `Manager.reconciler` and `Manager.task` check the annotation for you. A function that is passed to
+    `Manager.controller` has to call `is_paused` itself.
 
-    :param obj: as a lister or a client returns it
+    :param obj: an object from a lister or a client
     :raises TypeError: `obj` is a model whose class has no field for annotations
     """
     if not isinstance(obj, Object):
@@ -23,5 +24,8 @@ def is_paused(obj: ObjectLike) -> bool:
 
 
 def pause_changed(event: Event) -> bool:
-    """Whether an update pauses or releases its object. That changes no generation, so predicates often drop it."""
+    """Return whether an update event pauses or resumes its object.
+
+    Such an update does not change the generation, so predicates often drop the event.
+    """
     return event.old is not None and event.new is not None and is_paused(event.old) != is_paused(event.new)

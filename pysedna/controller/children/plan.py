@@ -1,6 +1,6 @@
-"""What to write for a desired child: (owner, desired, stored) -> a write with its reason. Pure.
+"""Pure functions that choose the next write for a child, given its owner, its desired state and its stored state.
 
-A child may need several writes, and each depends on the response to the previous one. So `next_write` returns one
+A child may need several writes, and each write depends on the response to the previous one. So `next_write` returns one
 write, and is called again with the result. Each write has the version that it was planned for as a precondition, so a
 stale cache causes a conflict instead of a change to another owner's object. All the state that planning needs is stored
 in the cluster and survives a restart.
@@ -23,8 +23,8 @@ from pysedna.controller.children.retention import KEEP_ANNOTATIONS, Retention, r
 from pysedna.controller.children.tracking import Owner, Relation
 from pysedna.controller.errors import OwnershipConflict, TemporaryError
 
-# etcd is at revision 1 before its first write, so no object has this version. An apply that names it fails with a
-# conflict if the object exists, and creates it otherwise.
+# etcd is at revision 1 before its first write, so no object has this resourceVersion. An apply with this version
+# fails with a conflict if the object exists, and creates the object otherwise.
 ONLY_IF_ABSENT = {"resourceVersion": "1"}
 # The server has no error code for a change to an immutable field, so we have to match the message.
 _IMMUTABLE = re.compile(r"immutable|(?:may not|cannot) (?:be )?(?:change|update|add or remove)|Forbidden: updates to")
@@ -48,12 +48,13 @@ MISSING, CHANGED, EDITED = "it did not exist", "its manifest has changed", "the 
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """A request for a child. The log says "`verb` Kind key (`cause`)".
+    """A planned write request for a child. It is logged as "`verb` Kind key (`cause`)".
 
-    :param body: with the preconditions in its metadata
-    :param last: whether the child is as it should be afterwards
-    :param takes: it gives the child an owner reference or a new owner, so the owner must be known to exist
-    :param manager: the field manager, if that is not the reconciler
+    :param body: the request body, with the preconditions in its metadata
+    :param last: whether the child is up to date after this write
+    :param takes: set if the write gives the child an owner reference or a new owner. It is the child's relation to the
+        owner before the write. Before such a write is sent, the writer checks that the owner still exists
+    :param manager: the field manager; empty means the name of the reconciler
     """
 
     method: Literal["apply", "create", "patch", "delete"]
@@ -69,9 +70,9 @@ def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write |
     """Return the next write, or None if there is nothing to do. Raises OwnershipConflict."""
     if stored is None:
         if desired.read is not None:
-            return None  # a stored child that was passed back has been deleted since, and is not created again
+            return None  # the function passed a child that it had read. It was deleted since, so do not recreate it
         if owner.is_deleted and "foregroundDeletion" in owner.obj.finalizers and _is_referenced(owner, desired, None):
-            return None  # the garbage collector would delete it at once
+            return None  # the garbage collector would delete the new child at once
         return _apply(desired, body_of(owner, desired, None), ONLY_IF_ABSENT, "created", MISSING)
     relation = tracking.relation(stored, owner)
     if relation is Relation.FOREIGN:
@@ -79,11 +80,11 @@ def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write |
     if stored.deletion_timestamp is not None:
         return None
     if is_paused(stored):
-        # A child that is marked to be kept must still lose its reference, or the garbage collector would delete it.
+        # Even a paused child must lose its owner reference if it is to be kept, or the garbage collector deletes it.
         return release(owner, stored) if _retention(desired, stored) is Retention.KEEP else None
     is_referenced = _is_referenced(owner, desired, stored)
-    mark = _mark(owner, desired, stored, relation, is_referenced=is_referenced)
-    if write := _edit(desired, mark) or mark:
+    tracking_patch = _tracking_patch(owner, desired, stored, relation, is_referenced=is_referenced)
+    if write := _edit(desired, tracking_patch) or tracking_patch:
         return write
     if not desired.owns.update or desired.read is not None:
         return None
@@ -91,7 +92,10 @@ def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write |
 
 
 def is_stored_as_sent(desired: Desired, body: Json, created: Object | None) -> bool:
-    """Whether admission has left alone all parts of a new child that could make `next_write` return another write."""
+    """Return whether a new child was stored as we sent it, in all the parts that `next_write` checks.
+
+    If admission has changed one of these parts, the child may need another write.
+    """
     if created is None:
         return False
     metadata, sent, field = created.metadata, body["metadata"], desired.confidential_field
@@ -100,14 +104,18 @@ def is_stored_as_sent(desired: Desired, body: Json, created: Object | None) -> b
 
 
 def is_held_back(owner: Owner, desired: Desired, stored: Object) -> bool:
-    """Whether `stored` is paused, and lacks a change that the reconcile asks for. A repair by hand is no such lack."""
+    """Return whether `stored` is paused and the pause blocks a change that the reconcile asks for.
+
+    A manual edit of the paused child does not count as a blocked change.
+    """
     if not is_paused(stored):
         return False
     if desired.edit or tracking.relation(stored, owner) is not Relation.OWN:
         return True
     if desired.read or not desired.owns.update:
         return False
-    # The digest leaves out confidential values, so we cannot tell a repair from a new value. Assume a new value.
+    # The digest leaves out confidential values. If one differs, we cannot tell whether a user has edited the child or
+    # the manifest has a new value. Assume that the manifest has a new value.
     return _has_other_values(desired, stored.to_dict()) or stored.annotations.get(tracking.DIGEST) != desired.digest
 
 
@@ -119,7 +127,9 @@ def after_rejection(
     error: ApiError,
     replacement: Callable[[Object, Json], Replacement],
 ) -> Write | None:
-    """Return the apply to send instead of one that was refused, or else the write that clears the way for it.
+    """Return the write to send after the server has rejected an apply, or None if no write would help.
+
+    The result is either a modified apply, or a write that removes the cause of the rejection.
 
     :param replacement: `KindRules.replacement` of the child's kind
     :raises TemporaryError: an immutable field would change, and the child may not be replaced
@@ -134,12 +144,14 @@ def after_rejection(
     content = changes.with_admitted_values(desired, stored, owner.reconciler)
     if content != fields.content(write.body) and (content or not write.last):
         return replace(write, body={name: write.body[name] for name in fields.HEAD} | content)
-    refused = [cause.get("field", "") for cause in error.causes]
+    rejected_fields = [cause.get("field", "") for cause in error.causes]
     if not _IMMUTABLE.search(str(error)):
-        entries = fields.claim_obstacles(stored.to_dict(), body_of(owner, desired, stored), owner.reconciler, refused)
+        entries = fields.claim_obstacles(
+            stored.to_dict(), body_of(owner, desired, stored), owner.reconciler, rejected_fields
+        )
         return _manage(stored, entries, "other fields are in the way of its manifest") if entries else None
     same = changes.unchanged(desired, stored)
-    is_same = () in same or (refused and all(tuple(field.split(".")) in same for field in refused))
+    is_same = () in same or (rejected_fields and all(tuple(field.split(".")) in same for field in rejected_fields))
     # Replacing a child is destructive, so we do it only if the digests prove that the manifest has changed.
     if is_same or tracking.PARTS not in stored.annotations:
         advice = "make the manifest match it, or delete it, which loses its data and stops its pods"
@@ -160,10 +172,10 @@ def after_rejection(
 
 
 def dry_run_body(owner: Owner, desired: Desired, stored: Object) -> Json:
-    """Return the body for a dry run of creating `desired` while `stored` exists.
+    """Return the body for a dry-run creation of `desired` while `stored` still exists.
 
-    The server allocates the addresses and node ports of a Service before it validates it, so those of `stored` are
-    left out.
+    The server allocates the addresses and node ports of a Service before it validates the Service. The addresses and
+    node ports that `stored` holds would fail to be allocated, so they are left out.
     """
     body = body_of(owner, desired, None)
     if desired.id[:2] != ("", "Service") or "spec" not in body:
@@ -177,7 +189,10 @@ def dry_run_body(owner: Owner, desired: Desired, stored: Object) -> Json:
 
 
 def may_be_name_or_quota_clash(error: ApiError) -> bool:
-    """Whether a `dry_run_body` may have been refused only because the stored child has its name, or uses a quota."""
+    """Return whether the server may have rejected a `dry_run_body` only because the stored child still exists.
+
+    The stored child occupies the name, and may also use up a quota.
+    """
     if isinstance(error, ForbiddenError) and (quota := _QUOTA.search(error.message)):
         requested, limited = (dict(item.split("=") for item in text.split(",")) for text in quota.groups())
         return all(exact_quantity(requested[name]) <= exact_quantity(limited[name]) for name in requested)
@@ -185,19 +200,22 @@ def may_be_name_or_quota_clash(error: ApiError) -> bool:
 
 
 def is_race_for_quota(error: ApiError) -> bool:
-    """Whether a creation got a conflict only because another request has updated the same ResourceQuota meanwhile."""
+    """Return whether a creation got a conflict only because of a concurrent update of a ResourceQuota."""
     return "Operation cannot be fulfilled on resourcequotas" in error.message
 
 
 def deletion(stored: Object, cause: str, propagation: str = "Background") -> Write:
-    """Return the deletion of a child."""
+    """Return the write that deletes a child."""
     return Write(
         "delete", {"metadata": preconditions(stored), "propagation": propagation}, "deleted", cause, last=False
     )
 
 
 def release(owner: Owner, stored: Object) -> Write | None:
-    """Return the write that lets a child outlive `owner`; None if it would already."""
+    """Return the write that removes the child's reference to `owner`, so that the child outlives the owner.
+
+    Return None if the child has no such reference.
+    """
     if not owner.is_referenced_by(stored):
         return None
     body = {"metadata": {"ownerReferences": other_references(owner, stored), **preconditions(stored)}}
@@ -205,7 +223,7 @@ def release(owner: Owner, stored: Object) -> Write | None:
 
 
 def update_reference(owner: Owner, stored: Object) -> Write | None:
-    """Return the write that moves the reference to `owner` to its current API version; None if it has that."""
+    """Return the write that updates the API version in the child's reference to `owner`, or None if it is current."""
     if not any(
         each.uid == owner.obj.uid and each.api_version != owner.obj.api_version for each in stored.owner_references
     ):
@@ -215,14 +233,17 @@ def update_reference(owner: Owner, stored: Object) -> Write | None:
 
 
 def needs_finalizer(owner: Owner, desired: Desired) -> bool:
-    """Whether the garbage collector cannot be left to delete this child: it has no reference, or its order matters."""
+    """Return whether our finalizer has to delete this child, instead of leaving it to the garbage collector.
+
+    That is the case if the child cannot have an owner reference, or if it is a CRD, for which deletion order matters.
+    """
     if desired.id.kind == "CustomResourceDefinition":
         return True
     return not owner.can_be_referenced(desired.id.key.namespace) and _retention(desired, None) is not Retention.KEEP
 
 
 def body_of(owner: Owner, desired: Desired, stored: Object | None) -> Json:
-    """Return the manifest with the marks, the digest and the owner reference."""
+    """Return the manifest with the tracking labels and annotations, the digest and the owner reference added."""
     return _body(owner, desired, is_referenced=_is_referenced(owner, desired, stored))
 
 
@@ -237,15 +258,20 @@ def _body(owner: Owner, desired: Desired, *, is_referenced: bool) -> Json:
 
 
 def with_version(body: Json, version: dict[str, str]) -> Json:
-    """Return `body` with preconditions."""
+    """Return `body` with the preconditions in `version` added to its metadata."""
     return body | {"metadata": body.get("metadata", {}) | version}
 
 
-def _mark(owner: Owner, desired: Desired, stored: Object, relation: Relation, *, is_referenced: bool) -> Write | None:
-    """Bring the marks and the owner reference up to date. This changes no content, so nothing restarts."""
+def _tracking_patch(
+    owner: Owner, desired: Desired, stored: Object, relation: Relation, *, is_referenced: bool
+) -> Write | None:
+    """Return the patch that brings the tracking labels and annotations and the owner reference up to date.
+
+    The patch changes only metadata, so it restarts no pods.
+    """
     patch: Json = {}
     annotations = {} if relation is Relation.OWN else owner.annotations(desired.id)
-    if not desired.owns.update:  # it is never applied again, so a new keep annotation has to be patched in
+    if not desired.owns.update:  # the manifest is never applied again, so a new keep annotation needs a patch
         annotated = desired.manifest["metadata"].get("annotations", {})
         annotations |= {name: annotated[name] for name in KEEP_ANNOTATIONS if name in annotated}
     if annotations := {name: value for name, value in annotations.items() if stored.annotations.get(name) != value}:
@@ -271,9 +297,9 @@ def _update(owner: Owner, desired: Desired, stored: Object, body: Json) -> Write
     digest = (present["metadata"].get("annotations") or {}).get(tracking.DIGEST)
     changed = digest != desired.digest
     if not (entries := present["metadata"].get("managedFields")):
-        # Without managedFields we cannot tell which fields to remove. This first apply makes the server list them. If
-        # the manifest has changed, clear the digest: the new one would make us skip the cleanup after a crash, and the
-        # old one no longer describes the child.
+        # Without managedFields we cannot tell which fields to remove, so send a first apply that makes the server
+        # create them. If the manifest has changed, this apply clears the digest. Storing the new digest would make us
+        # skip the removal of old fields after a crash, and the old digest would no longer describe the child.
         body["metadata"]["annotations"][tracking.DIGEST] = "" if changed else digest
         return Write(
             "apply", with_version(body, preconditions(stored)), "updated", "it had no managedFields", last=False
@@ -282,14 +308,15 @@ def _update(owner: Owner, desired: Desired, stored: Object, body: Json) -> Write
     ours = fields.applied(present, manager)
     has_other_entries = ours is None or len(entries) > 1
     inherited = fields.inherit(present, body, manager, all_content=all_content) if has_other_entries else None
-    # Users remove spec.replicas from a manifest to let an autoscaler take over. An apply would reset it to the default,
-    # so we give up the field first. We also have it if `KindRules.before_creation` has added it.
+    # Users remove spec.replicas from a manifest to let an autoscaler take over. An apply would then reset the field to
+    # its default, so we first give up ownership of the field. The same applies if we own the field only because
+    # `KindRules.before_creation` has added it.
     drops_replicas = desired.scalable and "replicas" not in body.get("spec", {})
     if drops_replicas and (released := fields.release_replicas(inherited or entries, manager)):
         return _manage(stored, released, "it keeps its size without spec.replicas")
     if inherited:
         return _manage(stored, inherited, "they were written by another field manager")
-    # The manifest may be the same while another client has changed one of our fields. That is drift.
+    # Check for drift: the manifest is unchanged, but another client has changed one of our fields.
     path = None if changed else fields.lost(body, ours, present)
     if path:
         verb, cause = "restored", fields.describe_loss(present, path, manager)
@@ -306,19 +333,20 @@ def _apply(desired: Desired, body: Json, version: dict[str, str], verb: str, cau
     return Write("apply", with_version(body, version), verb, cause)
 
 
-def _edit(desired: Desired, mark: Write | None) -> Write | None:
-    """Write what the reconcile has changed in a child that it has read. The digest no longer describes that child.
+def _edit(desired: Desired, tracking_patch: Write | None) -> Write | None:
+    """Return the patch with the edits that the reconcile function has made to a child that it had read.
 
-    `mark` is part of the same request, because after it the version that was read would be out of date.
+    The patch removes the digest, which no longer describes the child. `tracking_patch` is merged into the same request.
+    If it were sent first, the version that the function has read would be out of date.
     """
     if not desired.edit or desired.read is None:
         return None
-    edited, marked = desired.edit.get("metadata", {}), mark.body["metadata"] if mark else {}
+    edited, tracked = desired.edit.get("metadata", {}), tracking_patch.body["metadata"] if tracking_patch else {}
     # A merge patch replaces whole lists. Require the version that the function read, or we would undo newer changes.
-    metadata = edited | marked | preconditions(desired.read)
+    metadata = edited | tracked | preconditions(desired.read)
     for name, more in (("labels", {}), ("annotations", {tracking.DIGEST: None} if desired.owns.update else {})):
-        metadata[name] = (edited.get(name) or {}) | marked.get(name, {}) | more
-    write = mark or Write("patch", {}, "updated", EDITED)
+        metadata[name] = (edited.get(name) or {}) | tracked.get(name, {}) | more
+    write = tracking_patch or Write("patch", {}, "updated", EDITED)
     return replace(write, body=desired.edit | {"metadata": metadata}, last=True)
 
 
@@ -336,7 +364,8 @@ def _retention(desired: Desired, stored: Object | None) -> Retention:
 def _is_referenced(owner: Owner, desired: Desired, stored: Object | None) -> bool:
     if not owner.can_be_referenced(desired.id.key.namespace) or _retention(desired, stored) is Retention.KEEP:
         return False
-    # `kubectl delete --cascade=orphan` has removed the reference, and with a new one the child would be deleted.
+    # If a deleted owner's child has no reference, `kubectl delete --cascade=orphan` has removed it. Adding the
+    # reference again would get the child deleted.
     return stored is None or not owner.is_deleted or owner.is_referenced_by(stored)
 
 

@@ -1,12 +1,17 @@
-"""Finds out how an owner was deleted: with its children, or with ``--cascade=orphan``. Pure.
+"""Pure functions that determine whether an owner was deleted with its children or with ``--cascade=orphan``.
 
-The garbage collector knows only the children in the owner's namespace. The finalizer deletes the others, so it has to
-know what the user asked for. The server shows that as a finalizer on the owner, "orphan" or "foregroundDeletion", but
-only until the garbage collector has done its work, often for a few milliseconds. So there are three proofs of a
-cascade: the event of the delete request, the foreground finalizer, and our record of either in the owner.
+The garbage collector deletes only the children in the owner's namespace. Our finalizer deletes the other children, so
+it has to know which deletion policy the user asked for. The server shows the policy as a finalizer on the owner,
+"orphan" or "foregroundDeletion". The garbage collector removes that finalizer when it has done its work, often within
+a few milliseconds, so we can easily miss it. We accept three proofs that a deletion cascades:
 
-The children in the owner's namespace can raise doubt, because orphaning removes their owner references. They never
-prove a cascade: a child whose creation was under way during the orphaning has a reference too.
+- The watch event of the delete request shows no "orphan" finalizer.
+- The owner has the "foregroundDeletion" finalizer.
+- We saw one of these proofs earlier, and recorded it in an annotation of the owner.
+
+Orphaning removes the owner references of the children in the owner's namespace. So a child without a reference casts
+doubt on a cascade. A child that has its reference does not prove a cascade, because the child may have been created
+while the other children were being orphaned.
 """
 
 from __future__ import annotations
@@ -22,10 +27,11 @@ ORPHAN, FOREGROUND = "orphan", "foregroundDeletion"
 
 
 def after_event(seen: Policy | None, event: Event) -> Policy | None:
-    """Return what the events of an object that is being deleted prove, if its earlier events have proved `seen`.
+    """Return the deletion policy that is known after `event`, given that earlier events have shown the policy `seen`.
 
-    The first version with a deletionTimestamp is the result of the delete request itself. A list, or an event that
-    stands for several, may have skipped that version. Then only a finalizer of the garbage collector is proof.
+    The first version of an object that has a deletionTimestamp is the direct result of the delete request, so its
+    finalizers show the policy. A list, or an event that combines several changes, may have skipped that version. In
+    that case, the policy is known only if the object still has a finalizer of the garbage collector.
     """
     finalizers = event.object.finalizers
     if seen == "Orphan" or ORPHAN in finalizers:
@@ -35,10 +41,10 @@ def after_event(seen: Policy | None, event: Event) -> Policy | None:
 
 
 def decide(owner: Owner, children: Iterable[Object], seen: Policy | None) -> Policy | None:
-    """Return how `owner` was deleted; None if there is no proof, or if the children raise doubt about it.
+    """Return the deletion policy of `owner`, or None if it is unknown or if a child looks orphaned despite a cascade.
 
-    :param children: see `raise_doubt`. They are iterated only if the result depends on them
-    :param seen: what the events of the owner have proved
+    :param children: see `raise_doubt`. The children are iterated only if the result depends on them
+    :param seen: the deletion policy that the watch events of the owner have shown, if any
     """
     finalizers, recorded = owner.obj.finalizers, owner.obj.annotations.get(PROPAGATION)
     if ORPHAN in finalizers or seen == "Orphan" or recorded == annotation(owner.obj, "Orphan"):
@@ -50,10 +56,12 @@ def decide(owner: Owner, children: Iterable[Object], seen: Policy | None) -> Pol
 
 
 def raise_doubt(children: Iterable[Object]) -> bool:
-    """Whether a child looks orphaned. A second delete request, which the watch has missed, may have asked for that.
+    """Return whether any child looks orphaned.
 
-    A child that still has a second owner raises no doubt, because a foreground deletion also removes our reference
-    from such a child.
+    Even if the first delete request cascaded, a second request that our watch missed may have orphaned the children.
+
+    A child that still has a second owner does not count as orphaned, because a foreground deletion also removes our
+    reference from such a child.
 
     :param children: the children that were given an owner reference, as the server has them now
     """
@@ -61,5 +69,8 @@ def raise_doubt(children: Iterable[Object]) -> bool:
 
 
 def annotation(owner: Object, policy: Policy | None) -> str:
-    """Return the value that records `policy`. With the uid, it does not apply to a copy or a restored owner."""
+    """Return the annotation value that records `policy`.
+
+    The value includes the owner's uid, so that it does not apply to a copy of the owner or to a restored owner.
+    """
     return f"{policy or 'Unknown'} {owner.uid}"

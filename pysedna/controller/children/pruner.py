@@ -26,17 +26,17 @@ _OPTED_OUT = "its owner has opted out"
 
 
 class Pruner:
-    """Deletes the children of one owner during one reconcile. If one deletion fails, the others go on."""
+    """Deletes the children of one owner during one reconcile. If one deletion fails, the others are still sent."""
 
     def __init__(self, client: ChildClient, failures: WriteFailures) -> None:
         self.left: list[ChildId] | None = None
-        """The children that are no longer desired but stay. None until `prune` has found out."""
+        """The children that are no longer desired but are not deleted. None until `prune` has run."""
         self.waits_for: ChildId | None = None
-        """A child that has to be gone before the others are deleted."""
+        """A child that has to be gone before the remaining children are deleted."""
         self.policy: Policy | None = None
-        """How the owner was deleted. None if it was not, or if `find_policy` has not found out."""
+        """The owner's deletion policy. None if the owner is not deleted, or `find_policy` has not determined it."""
         self.may_delete_outside = False
-        """Whether `find_policy` has found a reason to delete children outside the namespace of a deleted owner."""
+        """Whether `find_policy` allows deleting the children of a deleted owner that are outside its namespace."""
         self.has_pruned_all = False
         """Whether `finalize` has pruned the children of an owner that has opted out."""
         self._client, self._owner, self._failures = client, client.owner, failures
@@ -50,15 +50,17 @@ class Pruner:
         *,
         only_obstacles: bool,
     ) -> list[FailedWrite]:
-        """Delete the `stored` children that are not `desired`, or only those that block the write of a desired one.
+        """Delete the `stored` children that are not `desired`.
 
-        :param listed: by group and kind, the uids of the children that the reconcile has chosen from. One that has
-            reached the cache since then is left to the next reconcile
+        :param listed: the uids of the children that `Context.children` has returned, by group and kind. A child of such
+            a kind that reached the cache afterwards is not deleted, because the reconcile function has not seen it. The
+            next reconcile decides about that child
+        :param only_obstacles: delete only the children that block the write of a desired child
         :return: the deletions that have failed
         """
         owner = self._owner.latest
         ids = [child.id for child in stored]
-        # Drop the backoffs of children that are gone. Keep that of the owner, which `update_status` uses.
+        # Drop the backoffs of children that are gone. Keep the owner's backoff, which `update_status` uses.
         self._client.memory.retain({ChildId.of(owner.obj), *desired, *ids})
         # The server may show one object under two ids, for example in two API groups. Do not prune a desired child
         # under its other id.
@@ -77,11 +79,11 @@ class Pruner:
         return self._delete([child for child in to_delete if not self.is_orphaned(child)], stored, _NOT_DESIRED)
 
     def find_policy(self, seen: Policy | None, applied: Collection[Outcome] = ()) -> None:
-        """Find out how the owner was deleted, if any child depends on that, and record it in the owner.
+        """Determine the owner's deletion policy, if it matters for any child, and record it in an owner annotation.
 
-        Only this process has seen the events of the owner. After a restart, the record takes their place.
+        Only this process has seen the watch events of the owner. After a restart, the annotation takes their place.
 
-        :param seen: what the events of the owner have proved
+        :param seen: the deletion policy that the watch events of the owner have shown, if any
         :param applied: the children that this reconcile has written
         """
 
@@ -97,30 +99,32 @@ class Pruner:
         if self._client.memory.unanswered or self._to_finalize(children):
             self._owner.update(record)
             self.may_delete_outside = self.policy == "Cascade"
-            # An opt-out is a reason to prune, so it needs no proof of a cascade. It is not recorded as such a proof,
-            # because other reconcilers of the owner read the same record.
+            # If the owner has opted out, its children are to be pruned anyway, so we need no proof of a cascade. We do
+            # not record a cascade in that case, because other reconcilers of the owner read the same annotation.
             if self.policy is None and self._engine.has_opted_out(self._owner.obj):
                 self.may_delete_outside = not propagation.raise_doubt(self._read_witnesses(children))
 
     def is_cascade(self, seen: Policy | None) -> bool:
-        """Whether the deletion of the owner is proved to cascade, even if `find_policy` had no reason to find out."""
+        """Return whether the owner's deletion is known to cascade. This also works if `find_policy` did nothing."""
         witnesses = self._read_witnesses(self._engine.kinds.stored(self._owner.latest))
         return (self.policy or propagation.decide(self._owner.latest, witnesses, seen)) == "Cascade"
 
     def is_orphaned(self, child: Stored) -> bool:
-        """Whether `child` outlives its owner because of the way in which the owner was deleted, or may have been."""
+        """Return whether `child` must be kept because the owner was, or may have been, deleted with policy Orphan."""
         owner = self._owner.latest
         if not owner.is_deleted or child.retention is Retention.KEEP:
             return False
         if not owner.can_be_referenced(child.obj.namespace):
-            # An opt-out lets us prune without proof of a cascade. That may be wrong, so it must not cost any data.
+            # After an opt-out, we delete children without proof of a cascade. The user may have asked to orphan them,
+            # so in that case keep a StatefulSet whose deletion would also delete its PersistentVolumeClaims.
             return not self.may_delete_outside or (self.policy is None and retention.deletes_claims(child.obj))
         return propagation.ORPHAN in owner.obj.finalizers or not owner.is_referenced_by(child.obj)
 
     def finalize(self, applied: Collection[Outcome] = ()) -> None:
-        """Delete the children that the garbage collector does not know, or would delete in the wrong order.
+        """Delete the children that the garbage collector cannot delete, or would delete in the wrong order.
 
-        If the owner has only opted out, the garbage collector does nothing. Then all children are pruned.
+        If the owner has opted out but is not being deleted, the garbage collector does nothing. In that case, the
+        children are pruned as if none of them were desired.
         """
         owner, kinds = self._owner.latest, self._engine.kinds
         stored = self._children(applied)
@@ -141,7 +145,8 @@ class Pruner:
                 "--cascade=orphan. If they and their data are no longer needed, delete them by hand",
             )
         to_delete = [child for child in to_delete if not self.is_orphaned(child)]
-        # Without its owner, a paused child would never be deleted. The others wait too: one may be its Namespace.
+        # If a child is paused, keep the owner, because nothing would delete the child once the owner is gone. Keep the
+        # other children as well, because one of them may be the Namespace of the paused child.
         if paused := [child.id for child in to_delete if is_paused(child.obj)]:
             self.waits_for = min(paused)
         else:
@@ -158,7 +163,7 @@ class Pruner:
             child
             for child in self._to_finalize(stored)
             if not owner.can_be_referenced(child.obj.namespace)
-            if fields.was_created_by(child.obj.to_dict(), owner.reconciler)  # and not restored from a backup
+            if fields.was_created_by(child.obj.to_dict(), owner.reconciler)  # skips a child restored from a backup
         ]
         self._delete_or_raise(late, stored, "its owner has been deleted")
 
@@ -171,7 +176,10 @@ class Pruner:
         return cached | {each.id: Stored(each.stored, each.owns) for each in applied if each.stored is not None}
 
     def _read_witnesses(self, children: Sequence[Stored]) -> Iterator[Object]:
-        """Read the children that were given an owner reference. The cache may not show yet that they have lost it."""
+        """Yield the live state of the children that we gave an owner reference.
+
+        Orphaning removes these references, and the cache may not show the removal yet.
+        """
         owner = self._owner.latest
         for child in children:
             if owner.can_be_referenced(child.obj.namespace):
@@ -181,7 +189,10 @@ class Pruner:
                     yield live
 
     def _update_references(self, children: Sequence[Stored]) -> None:
-        """Make sure that the garbage collector deletes these children with their owner, except those that are kept."""
+        """Update the owner references so that the garbage collector deletes these children with their owner.
+
+        A child that is to be kept loses its owner reference instead.
+        """
         owner = self._owner.latest
         for child in children:
             if retention.is_deletable(child.obj, owner):
@@ -189,7 +200,10 @@ class Pruner:
                 self._client.change(child.obj, partial(change, owner))
 
     def _delete_or_raise(self, to_delete: Sequence[Stored], children: Sequence[Stored], cause: str) -> None:
-        """Delete children for which there is no later chance, so that a failure must keep the owner from going."""
+        """Delete children, and raise if a deletion fails.
+
+        Once the owner is finalized, nothing retries these deletions. So a failure must stop the finalization.
+        """
         self._failures.escalate(self._delete(to_delete, children, cause))
 
     def _delete(self, to_delete: Sequence[Stored], children: Sequence[Stored], cause: str) -> list[FailedWrite]:
@@ -207,7 +221,8 @@ class Pruner:
         for number, wave in enumerate(order, start=1):
             failed += self._failures.send({("delete", each.id): partial(delete, each) for each in wave}).values()
             # A custom object may have a finalizer, and the controller that removes it may be one of our workloads. If
-            # we deleted that now, the object would be stuck. So wait, but only if a later wave has a workload.
+            # we deleted that workload now, the custom object would be stuck. So if a later wave has a workload, wait
+            # until the custom objects are gone.
             remaining = [child for child in wave if child.id[:2] in defined and child.id not in gone]
             for child in remaining:
                 self._client.expect_deletion(child.obj)
@@ -217,7 +232,10 @@ class Pruner:
         return failed
 
     def _deletion(self, child: Stored, cause: str, current: Object) -> Write | None:
-        """Return the deletion of `current`, unless it has since been kept, paused, handed over or orphaned."""
+        """Return the write that deletes `current`, the latest state of `child`.
+
+        Return None if the child has meanwhile been annotated to be kept, paused, given to another owner, or orphaned.
+        """
         owner = self._owner.latest
         if current.deletion_timestamp is not None or not retention.is_deletable(current, owner):
             return None
@@ -226,8 +244,8 @@ class Pruner:
         if owner.can_be_referenced(current.namespace) and not owner.is_referenced_by(current):
             if owner.is_deleted:
                 return None
-            # The child has lost its owner reference. That may be an edit, or `kubectl delete --cascade=orphan` on the
-            # owner, which our cache may not show yet. An orphan must stay, so ask the server.
+            # The child has lost its owner reference. Either someone edited the child, or the owner was deleted with
+            # `--cascade=orphan` and our cache does not show that yet. An orphan must be kept, so read the live owner.
             if (live := self._owner.read_live()) is None or live.deletion_timestamp is not None:
                 raise Cancelled("the object has been deleted")
         return plan.deletion(current, cause)

@@ -1,8 +1,8 @@
-"""Says whether an object is ready, in progress or has failed, and why. Pure.
+"""Pure functions that determine whether an object is ready, is in progress or has failed, and why.
 
-The rules are those of kstatus (``sigs.k8s.io/cli-utils``), which Flux and Helm use; `readiness` lists the differences.
-A message ends up in the status of the owner, so it has no times, restart counts or other values that would cause a
-write without any progress.
+The rules follow kstatus (``sigs.k8s.io/cli-utils``), which Flux and Helm use; `readiness` lists the differences.
+The messages end up in the status of the owner. They leave out times, restart counts and other values that would cause
+a status write without any progress.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from informers.support import checked
 Fields = Mapping[str, Any]
 
 _NO_DEADLINE = 2**31 - 1  # with this progressDeadlineSeconds, a Deployment gets no Progressing condition
-_MAX_QUOTE = 1024  # characters of another controller's message; it must fit into a condition of the owner
+_MAX_QUOTE = 1024  # how many characters of another controller's message we quote, so that it fits into a condition
 
 
 @checked
@@ -26,8 +26,8 @@ _MAX_QUOTE = 1024  # characters of another controller's message; it must fit int
 class Readiness:
     """Whether an object can be used.
 
-    :param state: "Failed" if waiting is unlikely to help; the object may still recover
-    :param message: why it is not ready, such as "1 of 3 replicas are available"; empty if it is ready
+    :param state: "Failed" means that waiting is unlikely to help, although the object may still recover
+    :param message: why the object is not ready, such as "1 of 3 replicas are available"; empty if it is ready
     """
 
     state: Literal["Ready", "InProgress", "Failed"]
@@ -47,15 +47,15 @@ def readiness(obj: ObjectLike) -> Readiness:
     """Return whether an object is ready, by the rules of kstatus. A field of the wrong type counts as absent.
 
     An object is in progress while it is being deleted, or while ``status.observedGeneration`` is out of date. Built-in
-    kinds have their own rules. Other kinds are judged by the conditions ``Reconciling``, ``Stalled`` and ``Ready``, and
-    are ready if they have none of them, even if their controller has not written a status yet.
+    kinds have their own rules. Other kinds are judged by the conditions ``Reconciling``, ``Stalled`` and ``Ready``. An
+    object that has none of these conditions counts as ready, even if its controller has not written a status yet.
 
     These rules differ from kstatus:
 
     - A Job is ready when it is complete, not when it has started.
-    - A Pod that cannot be scheduled stays in progress, because no rule depends on the time.
+    - A Pod that cannot be scheduled stays in progress and never times out, because no rule depends on the time.
     - A Pod in the phase ``Failed`` has failed.
-    - A StatefulSet with the strategy ``OnDelete`` needs its replicas to be ready, of any revision.
+    - A StatefulSet with the strategy ``OnDelete`` is ready when its replicas are ready, whatever their revision.
     - A ReplicationController is judged like a ReplicaSet.
     - An APIService needs the condition ``Available``.
     - A ``Ready`` condition does not count if its own ``observedGeneration`` is out of date.
@@ -120,7 +120,7 @@ def _replica_set(obj: Fields, status: Fields) -> Readiness:
 
 def _daemon_set(obj: Fields, status: Fields) -> Readiness:
     desired = _number(status, "desiredNumberScheduled", -1)
-    if desired < 0 or not _number(status, "observedGeneration"):  # a new one says that it wants 0 pods
+    if desired < 0 or not _number(status, "observedGeneration"):  # a new DaemonSet reports 0 desired pods at first
         return _NOT_OBSERVED
     return (
         _too_few(status, desired, currentNumberScheduled="created", updatedNumberScheduled="updated")
@@ -146,16 +146,19 @@ def _stateful_set(obj: Fields, status: Fields) -> Readiness:
 
 
 def _advice_on_outdated_pod(obj: Fields, status: Fields, partition: int) -> str:
-    """Return what to do if a StatefulSet may be waiting for a pod that it should replace, and otherwise "".
+    """Return advice for the user if an outdated pod may be blocking the rollout of a StatefulSet, and otherwise "".
 
-    With the policy OrderedReady, no pod is replaced while one is not ready, even if the new template would repair it
-    (https://github.com/kubernetes/kubernetes/issues/67250). The status counts a terminating pod like one of a withdrawn
-    revision, so the advice has to be conditional.
+    With the policy OrderedReady, the controller replaces no pod while any pod is unready, even if the new template
+    would repair that pod (https://github.com/kubernetes/kubernetes/issues/67250).
+
+    A revision is "withdrawn" if it is neither the current revision nor the update revision. The counts in the status do
+    not distinguish a pod of a withdrawn revision from a terminating pod, so the advice is worded as a condition.
     """
     spec = _part(obj, "spec")
     pods, current, updated = (_number(status, name) for name in ("replicas", "currentReplicas", "updatedReplicas"))
     unready = pods - _number(status, "readyReplicas")
-    if status.get("currentRevision") == status.get("updateRevision"):  # as after a rollback; both count the same pods
+    # If the revisions are equal, as after a rollback, currentReplicas and updatedReplicas count the same pods.
+    if status.get("currentRevision") == status.get("updateRevision"):
         withdrawn = pods - current
         blocked = withdrawn > 0 and unready > 0
     else:
@@ -165,7 +168,7 @@ def _advice_on_outdated_pod(obj: Fields, status: Fields, partition: int) -> str:
         return ""
     pod = "a pod"
     if pods == 1 or (withdrawn > 0 and unready == 1):
-        # An update goes from the highest ordinal down, so it has stopped just above the pods that it has not reached.
+        # A rolling update starts at the highest ordinal, so the blocking pod is just above the pods not yet updated.
         ordinal = _number(_part(spec, "ordinals"), "start") + min(current, pods - 1)
         pod = f"pod {_text(_part(obj, 'metadata'), 'name')}-{ordinal}"
     return (
@@ -180,7 +183,7 @@ def _replica_failure(status: Fields) -> Readiness | None:
 
 
 def _too_few(status: Fields, desired: int, **states: str) -> Readiness | None:
-    """Report the first count that is below `desired`. `states` maps fields of the status to what they count."""
+    """Report the first replica count that is below `desired`. `states` maps status fields to words for the message."""
     for field, state in states.items():
         if (count := _number(status, field)) < desired:
             return _in_progress(f"{count} of {desired} replicas are {state}")
@@ -242,7 +245,7 @@ def _definition(obj: Fields, status: Fields) -> Readiness:
 
 def _api_service(obj: Fields, status: Fields) -> Readiness:
     available = _condition(status, "Available")
-    # Only the reason: the message of a failed check has addresses and ports that change with each attempt.
+    # Quote only the reason. The message of a failed check has addresses and ports that change with each attempt.
     reason = _text(available, "reason")
     return _READY if _is_true(available) else _in_progress("it is not available" + (f": {reason}" if reason else ""))
 
@@ -282,7 +285,7 @@ def _failed(message: str) -> Readiness:
 
 
 def _is_outdated(report: Fields, obj: Fields) -> bool:
-    """Whether a status or a condition says that it is about another generation of `obj`."""
+    """Return whether the observedGeneration of a status or a condition differs from the generation of `obj`."""
     observed = _number(report, "observedGeneration", -1)
     return observed >= 0 and observed != _number(_part(obj, "metadata"), "generation", observed)
 

@@ -1,6 +1,7 @@
-"""What it does to replace a child whose manifest changes an immutable field. Pure.
+"""Describes the effect of replacing a child whose manifest changes an immutable field. This module does no I/O.
 
-Replacing a child never deletes the data that it holds. Kinds whose deletion would do that are not replaced.
+Replacing a child never deletes data. If deleting a child of some kind would delete the data that it holds, children of
+that kind are not replaced.
 """
 
 from __future__ import annotations
@@ -15,10 +16,12 @@ from pysedna.controller.children.tracking import ChildId
 class Replacement(NamedTuple):
     """The effect of replacing a child.
 
-    :param outcome: "recreated" if it has no pods, and "blocked" if it is not replaced
-    :param message: such as "its claims are kept, and its pods keep running"; empty for "recreated"
+    :param outcome: what happens to the child's pods. It is "recreated" if the child has no pods, and "blocked" if the
+        child must not be replaced
+    :param message: describes the effect to the user, such as "its pods are replaced"; empty for "recreated"
     :param propagation: the policy with which the old child is deleted
-    :param in_vain: why a replacement would not help, so that the error does not recommend ``replace=True``
+    :param in_vain: the reason why a replacement would not help, if any. The error message then does not recommend
+        ``replace=True``
     """
 
     outcome: Literal["recreated", "pods adopted", "pods replaced", "blocked"]

@@ -25,12 +25,12 @@ Child: TypeAlias = ObjectLike
 
 @dataclass(slots=True)
 class Outcome:
-    """What has become of a desired child.
+    """The result of applying one desired child.
 
-    :param stored: None if it does not exist, or has another owner
-    :param waiting: why it has not been written yet
-    :param error: why it could not be written
-    :param is_slowed: whether it waits because it has been written too often
+    :param stored: the stored child; None if the child does not exist or has another owner
+    :param waiting: why the child has not been written yet
+    :param error: why the child could not be written
+    :param is_slowed: whether the child is waiting because its writes are throttled, see `fights`
     """
 
     id: ChildId
@@ -41,7 +41,7 @@ class Outcome:
     is_slowed: bool = False
 
     def readiness(self) -> Readiness:
-        """Return whether what depends on this child can go ahead."""
+        """Return the readiness of this child, which decides whether the next stage can be applied."""
         if self.error is not None or self.waiting:
             return Readiness("InProgress", self.waiting or "it could not be written")
         if self.stored is None:
@@ -61,15 +61,17 @@ def first_unready(outcomes: Sequence[Outcome]) -> tuple[ChildId, Readiness] | No
 
 
 class Children:
-    """What `Context.apply_children` returns: the children as they are stored, with their status.
+    """The result of `Context.apply_children`: the children as they are stored, with their status.
 
-    ``children[Deployment]`` is the only child of a kind, and ``children[Deployment, "web"]`` the one with that name or
-    "namespace/name". Both raise KeyError unless there is exactly one. A child may not exist before its stage is
-    reached; `get` returns None then. Iteration yields `informers.Object` values, in the order in which they were given.
+    ``children[Deployment]`` returns the only child of a kind. ``children[Deployment, "web"]`` selects a child by its
+    name or by "namespace/name". Both raise KeyError unless exactly one child matches. A child may not exist until its
+    stage is applied, so use `get`, which returns None for a missing child. Iteration yields `informers.Object` values,
+    in the order in which the children were passed.
 
-    :param outcomes: one for each desired child
-    :param failed_writes: the writes and deletions that have failed, for ``check=False``; kept as an attribute
-    :param dry_run: makes `ready` true, so that the function goes on to its later children
+    :param outcomes: one outcome for each desired child
+    :param failed_writes: the writes and deletions that have failed. With ``check=False``, read them from the attribute
+        of the same name
+    :param dry_run: makes `ready` true, so that a reconcile function that checks `ready` goes on to its later children
     """
 
     def __init__(
@@ -101,7 +103,7 @@ class Children:
         if (child := self.get(kind, name)) is None:
             for outcome in self._outcomes:
                 if outcome.is_slowed and outcome.stored is None and outcome.id.kind == kind_of(kind).kind:
-                    # The child is missing because we slowed down its creation. Retry instead of raising KeyError.
+                    # The child is missing because we throttled its creation. Retry instead of raising KeyError.
                     raise TemporaryError(outcome.waiting)
             what = f"{kind_of(kind).kind} {name}".rstrip()
             raise KeyError(f"there is no child {what}; for one whose stage may not have been reached, use children.get")

@@ -1,4 +1,4 @@
-"""Which children may be deleted, and when: (owner, desired, stored) -> what to delete and what is left. Pure."""
+"""Pure functions that decide which children may be deleted, and in which order."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from pysedna.controller.loop.watches import Owns
 KEEP, _HELM_POLICY = KEEP_ANNOTATIONS = ("pysedna.io/keep", "helm.sh/resource-policy")
 _NAMESPACE = ("", "Namespace")
 DATA = (_NAMESPACE, ("", "PersistentVolume"), ("", "PersistentVolumeClaim"), CRD)
-_TAKEN = re.compile(r"already|exceeded quota|in use")  # as for a node port, a quota, or the host of an Ingress
+_TAKEN = re.compile(r"already|exceeded quota|in use")  # errors about an occupied node port, quota or Ingress host
 
 
 class Retention(enum.Enum):
@@ -32,7 +32,7 @@ class Retention(enum.Enum):
 
 
 class Stored(NamedTuple):
-    """An object that may be a child, with the declaration of its kind."""
+    """A stored object that may be a child, with the `Owns` options of its kind."""
 
     obj: Object
     owns: Owns
@@ -47,7 +47,7 @@ class Stored(NamedTuple):
 
 
 def retention(child: ChildId, owns: Owns, annotations: Mapping[str, str]) -> Retention:
-    """Return when a child is deleted. Its annotations come before `owns`, and that before the default of its kind."""
+    """Return when a child is deleted. Its annotations override `owns`, which overrides the default for its kind."""
     if KEEP in annotations:
         keep = annotations[KEEP] != "false"
     elif annotations.get(_HELM_POLICY, "").strip().lower() == "keep":
@@ -62,9 +62,12 @@ def retention(child: ChildId, owns: Owns, annotations: Mapping[str, str]) -> Ret
 
 
 def keep_namespaces(stages: list[list[Desired]], stored: Callable[[], Iterable[Stored]]) -> list[list[Desired]]:
-    """Mark the Namespaces of the children that are kept to be kept too. Deleting one would delete all that is in it.
+    """Add the keep annotation to each desired Namespace that contains a child that is to be kept.
 
-    :param stored: returns the existing children, which may have been annotated by hand or no longer be desired
+    Deleting the Namespace would delete everything in it, including that child.
+
+    :param stored: returns the existing children. They count too, because a user may have added the keep annotation by
+        hand, and because a kept child may no longer be desired
     """
     children = [child for stage in stages for child in stage]
     if not any(child.id[:2] == _NAMESPACE for child in children):
@@ -83,12 +86,12 @@ def keep_namespaces(stages: list[list[Desired]], stored: Callable[[], Iterable[S
 
 
 def runs_pods(child: ChildId) -> bool:
-    """Whether a child is a built-in workload."""
+    """Return whether a child is a built-in workload."""
     return wave_of(child) is Wave.WORKLOADS and not is_custom_group(child.group)
 
 
 def deletes_claims(child: Object) -> bool:
-    """Whether `child` is a StatefulSet whose PersistentVolumeClaims are deleted with it."""
+    """Return whether `child` is a StatefulSet whose PersistentVolumeClaims are deleted with it."""
     if (child.api_version, child.kind) != ("apps/v1", "StatefulSet"):
         return False
     if "spec" not in child:
@@ -97,7 +100,7 @@ def deletes_claims(child: Object) -> bool:
 
 
 def is_deletable(child: Object, owner: Owner) -> bool:
-    """Whether `child` is certain to be a child of `owner`, and has not been released by removing its label."""
+    """Return whether `child` certainly belongs to `owner`, and no user has released it by removing our label."""
     if not owner.adopt and child.labels.get(tracking.CONTROLLER) != owner.reconciler:
         return False
     relation = tracking.relation(child, owner)
@@ -106,9 +109,9 @@ def is_deletable(child: Object, owner: Owner) -> bool:
 
 
 def prunable(owner: Owner, surplus: Iterable[Stored], others: Iterable[Stored]) -> tuple[list[Stored], list[Stored]]:
-    """Divide the objects that are no longer desired into those to delete, and those to report as left.
+    """Split the children that are no longer desired into a list to delete and a list to report as left behind.
 
-    :param others: the children that stay. A Namespace that has one of them stays too
+    :param others: the children that stay. A Namespace that contains one of these children is not deleted
     """
     delete, left = [], []
     for child in surplus:
@@ -124,13 +127,14 @@ def prunable(owner: Owner, surplus: Iterable[Stored], others: Iterable[Stored]) 
 
 
 def deletable_now(obsolete: Iterable[Stored], unwritten: Sequence[Outcome], *, only_obstacles: bool) -> list[Stored]:
-    """Return the obsolete children that can be deleted although some desired ones could not be written.
+    """Return the obsolete children that can be deleted even though some desired children could not be written.
 
-    An obsolete child stays while its replacement is missing, or while a child that could not be updated still uses it.
-    But if a desired child of the same kind was rejected because something is taken, such as a node port or a quota, the
-    old one may be holding it. Then waiting would never end, so it is deleted.
+    An obsolete child is kept while its replacement is missing, or while a child that could not be updated still uses
+    it. There is one exception. A desired child may have been rejected because a resource such as a node port or a quota
+    is occupied. An obsolete child of the same kind may be holding that resource, and then waiting would never end. So
+    the obsolete children of that kind are deleted.
 
-    :param unwritten: the desired children that have an error, or depend on one that has
+    :param unwritten: the desired children that have an error, or that are waiting to be written
     """
     blocked = {each.id[:2] for each in unwritten if _is_taken(each.error)}
     missing = [each.id for each in unwritten if each.stored is None]
@@ -148,13 +152,14 @@ def _is_taken(error: Exception | None) -> bool:
 
 
 def to_finalize(owner: Owner, children: Sequence[Stored], *, has_opted_out: bool = False) -> list[Stored]:
-    """Return the children that must be deleted before `owner` is gone. The garbage collector deletes the others.
+    """Return the children that our finalizer must delete before `owner` is gone.
 
-    These are the children outside its namespace. If there are any, or if a child is a CRD, the workloads and custom
-    objects are included, so that they are deleted in the right order.
+    These are the children outside the owner's namespace. If there are any, or if a child is a CRD, the result also
+    includes the workloads and custom objects, so that they are deleted in the right order. The garbage collector
+    deletes all other children.
 
-    :param has_opted_out: the owner had opted out before we saw its deletion. Outside its namespace, only the children
-        that the opt-out would have pruned are deleted then
+    :param has_opted_out: whether the owner had opted out before we saw its deletion. If so, a child outside the owner's
+        namespace is deleted only if the opt-out would have pruned it
     """
     ours = [child for child in children if is_deletable(child.obj, owner)]
     occupied = {child.obj.namespace for child in ours if child.retention is Retention.KEEP}
@@ -173,8 +178,9 @@ def to_finalize(owner: Owner, children: Sequence[Stored], *, has_opted_out: bool
 def deletion_order(children: Iterable[Stored], defined: Collection[tuple[str, str]]) -> list[list[Stored]]:
     """Return the waves in which `children` are deleted.
 
-    :param defined: the kinds whose CRD is a child of the owner. Their objects get a wave of their own after the
-        webhooks: the controller that removes their finalizers is probably a child too
+    :param defined: the kinds whose CRD is a child of the owner. Objects of these kinds are deleted in a separate wave,
+        after the webhooks and before the workloads. The controller that removes their finalizers is probably one of
+        those workloads
     """
     children = [*children]
     custom = [child for child in children if child.id[:2] in defined]

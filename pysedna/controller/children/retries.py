@@ -1,8 +1,8 @@
 """Backoff per write, for a reconcile that continues after a write has failed. See `failures`.
 
-The controller's backoff delays the whole object, and any event cuts it short. So a reconcile that reports a failure in
-a status could trigger its own retry at once. Here only the failed write waits, and reconciles skip it until it is due.
-The number of attempts then depends only on time.
+The controller's backoff delays the reconcile of the whole object, and any event cuts that backoff short. So a reconcile
+that reports a failure in a status could trigger its own retry at once. With the backoff in this module, only the failed
+write waits, and reconciles skip that write until it is due. The number of attempts then depends only on time.
 """
 
 from __future__ import annotations
@@ -21,8 +21,8 @@ from pysedna.controller.loop.request_pool import RunAll, Task
 from workqueue import Clock
 
 FIRST_DELAY, LONGEST_DELAY = 1.0, 60.0
-_SLOW = 1.0  # seconds. If a temporary failure took longer, the remaining writes would probably time out too
-_RESET_AFTER = 3600.0  # seconds without an attempt, after which a failure no longer counts
+_SLOW = 1.0  # seconds. If a write takes longer and fails temporarily, the remaining writes would probably time out too
+_RESET_AFTER = 3600.0  # seconds without a retry, after which a failure is forgotten
 
 Verb = Literal["create", "update", "delete"]
 Request = tuple[Verb, ChildId]
@@ -33,10 +33,12 @@ class FailedWrite:
     """A write that has failed and will be tried again, see `Children.failed_writes`.
 
     :param verb: "create", "update" or "delete"
-    :param kind: such as "Pod"
-    :param key: of the child
-    :param error: stays the same while the errors differ only in words with digits, such as a request id or a count
-    :param persistent: it has failed more than once, or only after more than a second
+    :param kind: the kind of the child, such as "Pod"
+    :param key: the key of the child
+    :param error: why the write failed. If the error of a retry differs only in words that contain digits, such as a
+        request id or a count, the earlier error is kept
+    :param persistent: whether the write has failed more than once, or whether this write or a write sent together
+        with it took more than a second to fail
     """
 
     verb: Verb
@@ -51,21 +53,24 @@ class _Failure(NamedTuple):
     tried: float = -math.inf
     due: float = -math.inf
     write: FailedWrite | None = None
-    generation: int = 0  # of the owner
+    generation: int = 0  # the owner's generation when the write failed
 
 
 _NEVER_FAILED = _Failure()
 
 
 class Retries:
-    """The failed writes of one owner. A new spec starts without any."""
+    """The failed writes of one owner. When the owner's spec changes, earlier failures are ignored."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._failures: dict[Request, _Failure] = {}
 
     def send(self, owner: Owner, writes: Mapping[Request, Task], run_all: RunAll) -> dict[Request, Exception]:
-        """Send the writes that do not have to wait, and return their errors. Those that fail are retried together."""
+        """Send the writes that are not in backoff, and return their errors.
+
+        The backoffs of all writes that fail in one call start at the same time, so that they can be retried together.
+        """
         last = {request: self._last(owner, request) for request in writes}
         errors: dict[Request, Exception] = {}
         slow: list[Exception] = []
@@ -80,7 +85,7 @@ class Retries:
             try:
                 writes[request]()
             except (InformersError, TemporaryError) as error:
-                # We keep this error. Its traceback would keep all the variables of the reconcile in memory.
+                # This error is kept between reconciles. Drop its traceback, which would keep all local variables alive.
                 error.__cause__ = error.__context__ = None
                 errors[request] = error.with_traceback(None)
                 if self._clock.now() - began > _SLOW:
@@ -91,8 +96,8 @@ class Retries:
                 self._failures.pop(request, None)
 
         due = [request for request in writes if last[request].due <= self._clock.now()]
-        # New writes go first, then those that have waited longest. Otherwise one write that always times out would keep
-        # the others from ever being tried.
+        # Send new writes first, then the writes that have waited longest. Otherwise one write that always times out
+        # would keep the other writes from ever being tried.
         run_all([partial(attempt, request) for request in sorted(due, key=lambda request: last[request][:2])])
         now = self._clock.now()
         for request in (*errors, *untried):
@@ -112,7 +117,7 @@ class Retries:
         return {child: write for child, write in writes.items() if write is not None}
 
     def failed_write(self, owner: Owner, request: Request) -> FailedWrite | None:
-        """Return why a write has failed; None if it has not."""
+        """Return the last failure of a write, or None if the write has not failed."""
         return self._last(owner, request).write
 
     def delay(self, owner: Owner, request: Request) -> float:
@@ -120,12 +125,12 @@ class Retries:
         return max(0.0, self._last(owner, request).due - self._clock.now())
 
     def end_backoff(self, request: Request) -> None:
-        """Let a failed write be sent again at once. It keeps its place behind the writes that have waited longer."""
+        """Allow a failed write to be retried at once. It is still sent after the writes that have waited longer."""
         if (last := self._failures.get(request)) is not None:
             self._failures[request] = _Failure(tried=last.tried, due=self._clock.now(), generation=last.generation)
 
     def retain(self, objects: Container[ChildId]) -> None:
-        """Forget the writes of all other objects."""
+        """Forget the failed writes of every object that is not in `objects`."""
         self._failures = {request: failure for request, failure in self._failures.items() if request[1] in objects}
 
     def _last(self, owner: Owner, request: Request) -> _Failure:
@@ -136,5 +141,8 @@ class Retries:
 
 
 def _error_fingerprint(error: Exception) -> list[str]:
-    """Return the words without digits. A server may quote a whole spec, so this takes linear time."""
+    """Return the type of `error` and the words of its message that contain no digits.
+
+    This has to run in linear time, because the server may quote a whole spec in a message.
+    """
     return [type(error).__name__, *(word for word in str(error).split() if not re.search(r"\d", word))]

@@ -1,8 +1,11 @@
-"""The labels and annotations of a child, and what they prove about whose child an object is. Pure.
+"""The tracking labels and annotations of a child, and the rules that derive the child's owner from them.
 
-Marks are copied by a backup, by ``kubectl get -o yaml``, and by controllers that pass annotations on to an object of
-another kind. So they also name the object for which they were written. Only marks that still sit on that object, with
-the uid of the owner, allow a deletion.
+Tracking labels and annotations get copied to other objects: by a backup, by ``kubectl get -o yaml``, and by controllers
+that pass annotations on to an object of another kind. To detect such copies, the annotation `WRITTEN_FOR` names the
+object that we wrote them on. The annotations allow us to delete an object only if they were written for that very
+object and contain the uid of the owner.
+
+This module does no I/O.
 """
 
 from __future__ import annotations
@@ -18,20 +21,21 @@ from pysedna.controller.helpers.ownership import owner_reference
 
 Adopt = bool | Literal["controlled"]
 
-CONTROLLER = "pysedna.io/controller"  # the label that the caches select, and an annotation
-OWNER = "pysedna.io/owner"  # an annotation, because a key does not fit into a label
+CONTROLLER = "pysedna.io/controller"  # the reconciler's name, both as the label that caches select and as an annotation
+OWNER = "pysedna.io/owner"  # the owner's key; an annotation, because "namespace/name" is not a valid label value
 OWNER_UID = "pysedna.io/owner-uid"
 WRITTEN_FOR = "pysedna.io/written-for"
 DIGEST = "pysedna.io/digest"
 PARTS = "pysedna.io/part-digests"  # see `changes`
-COMPLETED = "completed.pysedna.io/"  # and the name of a reconciler: an annotation of the owner, see `kinds.job`
+# The full names of the annotations `COMPLETED`, `SECRETS` and `REPLACING` end with the name of a reconciler.
+COMPLETED = "completed.pysedna.io/"  # the prefix of an annotation of the owner, see `kinds.job`
 PROPAGATION = "pysedna.io/deletion"  # an annotation of the owner, see `propagation`
-PAUSED = "pysedna.io/paused"  # set by users, see `pause`. It counts as a mark so that it is never copied to a child
-SECRETS = "secrets.pysedna.io/"  # and the name of a reconciler: an annotation of the owner, see `kinds.secret`
-REPLACING = "replacing.pysedna.io/"  # likewise, see `kinds.stateful_set.succession`
+PAUSED = "pysedna.io/paused"  # set by users, see `pause`. It is in `_TRACKING` so that it is never copied to a child
+SECRETS = "secrets.pysedna.io/"  # the prefix of an annotation of the owner, see `kinds.secret`
+REPLACING = "replacing.pysedna.io/"  # the prefix of an owner annotation, see `kinds.stateful_set.succession`
 HELD_FOR = "pysedna.io/held-for"  # a label of a pod, see `kinds.stateful_set.pods`
 WHEN_DELETED = "pysedna.io/when-deleted"  # an annotation of a StatefulSet, see `kinds.stateful_set.succession`
-REQUESTED_SIZE = "pysedna.io/requested-size"  # an annotation of a claim, see `kinds.stateful_set.claims`
+REQUESTED_SIZE = "pysedna.io/requested-size"  # a PersistentVolumeClaim annotation, see `kinds.stateful_set.claims`
 _TRACKING = (
     CONTROLLER,
     OWNER,
@@ -44,7 +48,7 @@ _TRACKING = (
     WHEN_DELETED,
     REQUESTED_SIZE,
 )
-_IN_MESSAGE = 5  # children
+_IN_MESSAGE = 5  # the maximum number of children that a message lists by name
 
 
 class ChildId(NamedTuple):
@@ -69,7 +73,7 @@ class ChildId(NamedTuple):
 
 @dataclass(frozen=True)
 class Owner:
-    """An object, as the owner of the children of one reconciler. `adopt` is the option of `Manager.reconciler`."""
+    """A reconciled object in its role as the owner of children. `adopt` is the option of `Manager.reconciler`."""
 
     obj: Object
     reconciler: str
@@ -82,19 +86,19 @@ class Owner:
 
     @cached_property
     def reference(self) -> Json:
-        """The controller reference that its children get. It is shared, so it must not be changed."""
+        """The controller reference for the owner's children. The dict is shared, so callers must not change it."""
         return owner_reference(self.obj)
 
     def can_be_referenced(self, namespace: str) -> bool:
-        """Whether an object in `namespace`, which is "" at cluster scope, can have an owner reference to it."""
+        """Return whether an object in `namespace` ("" if cluster-scoped) can have an owner reference to this owner."""
         return self.obj.namespace in ("", namespace)
 
     def is_referenced_by(self, child: Object) -> bool:
-        """Whether the garbage collector would delete `child` with it."""
+        """Return whether `child` has an owner reference to this owner, which the garbage collector would follow."""
         return any(reference.uid == self.obj.uid for reference in child.owner_references)
 
     def annotations(self, child: ChildId) -> dict[str, str]:
-        """Return the marks for a child."""
+        """Return the tracking annotations for a child."""
         return {CONTROLLER: self.reconciler, OWNER: str(self.obj.key), OWNER_UID: self.obj.uid, WRITTEN_FOR: child.mark}
 
     def __str__(self) -> str:
@@ -102,13 +106,13 @@ class Owner:
 
 
 class Relation(enum.Enum):
-    """What a stored object is to an owner. All but `FOREIGN` can become its child when they are desired."""
+    """How a stored object relates to an owner. Unless it is `FOREIGN`, a desired object can become a child."""
 
-    OWN = "own"  # ours to update and delete
-    RESTORED = "restored"  # has the owner's name, but not its uid
-    HANDED_OVER = "handed over"  # has a reference to the owner, but no marks
+    OWN = "own"  # our child, which we may update and delete
+    RESTORED = "restored"  # its annotations have the owner's name, but not the owner's uid
+    HANDED_OVER = "handed over"  # has a reference to the owner, but no tracking annotations
     FREE = "free"  # may be adopted, but is not listed as a child until then
-    RELOCATED = "relocated"  # free if the owner that it names, in another namespace, no longer exists
+    RELOCATED = "relocated"  # its annotations name an owner in another namespace; may be adopted if that owner is gone
     FOREIGN = "foreign"
 
 
@@ -116,38 +120,43 @@ LISTED = (Relation.OWN, Relation.RESTORED, Relation.HANDED_OVER)
 
 
 def relation(child: Object, owner: Owner) -> Relation:
-    """Return what `child` is to `owner`. The first row that fits decides.
+    """Return how `child` relates to `owner`. The first matching row of this table decides.
 
-    ======================================================  ===========  =======================================
-    the object has                                          relation     for example
-    ======================================================  ===========  =======================================
-    another controller                                      FOREIGN      a pod of a ReplicaSet
-    all annotations of this owner, written for this object  OWN          a child that a reconcile has created
-    the label and annotation of another reconciler          FOREIGN      a child of a second operator
-    a reference to the owner, and copied marks              FREE         ``kubectl get -o yaml`` with a new name
-    a reference to the owner                                HANDED_OVER  a child of an earlier operator
-    marks with the owner's key                              RESTORED     a child from a backup
-    marks with both names, copied from another namespace    FREE         a child restored apart from its owner
-    marks with both names, but another owner namespace      RELOCATED    the ClusterRole of a restored namespace
-    no owner in its marks, or copied ones, with adopt=True  FREE         an object of a Helm release
-    anything else                                           FOREIGN      an object with the same name
-    ======================================================  ===========  =======================================
+    In the table, "annotations" are the tracking annotations. They are "copied" if they were written for another object.
 
-    A reference must be the controller reference, except with ``adopt=True``. "Both names" are those of the owner and of
-    the object. If a whole namespace was restored under another name, its marks have the new key, see `owner_key`.
-    If just one of the label and the annotation names another reconciler, HANDED_OVER and RESTORED become FREE.
+    ========================================================  ===========  =======================================
+    the object has                                            relation     for example
+    ========================================================  ===========  =======================================
+    another controller                                        FOREIGN      a pod of a ReplicaSet
+    all annotations of this owner, written for this object    OWN          a child that a reconcile has created
+    the label and annotation of another reconciler            FOREIGN      a child of a second operator
+    a reference to the owner, and copied annotations          FREE         ``kubectl get -o yaml`` with a new name
+    a reference to the owner                                  HANDED_OVER  a child of an earlier operator
+    annotations with the owner's key                          RESTORED     a child from a backup
+    matching names in annotations from another namespace      FREE         a child restored apart from its owner
+    matching names in annotations, but other owner namespace  RELOCATED    the ClusterRole of a restored namespace
+    no owner annotation or a copied one, with adopt=True      FREE         an object of a Helm release
+    anything else                                             FOREIGN      an object with the same name
+    ========================================================  ===========  =======================================
+
+    A reference counts only if it is the controller reference, except with ``adopt=True``. "Matching names" means that
+    the annotations contain both the name of the owner and the name of the object.
+
+    If a whole namespace was restored under another name, the owner's key in the annotations is translated to the new
+    namespace, see `owner_key`. If either the label or the annotation `CONTROLLER` names another reconciler, but not
+    both, the result is FREE instead of HANDED_OVER or RESTORED.
     """
-    marks, controller = child.annotations, child.controller
+    annotations, controller = child.annotations, child.controller
     if controller is not None and controller.uid != owner.obj.uid:
         return Relation.FOREIGN
     expected = owner.annotations(ChildId.of(child))
-    if [*map(marks.get, expected)] == [*expected.values()]:
+    if [*map(annotations.get, expected)] == [*expected.values()]:
         return Relation.OWN
     if other_reconciler_of(child, owner):
         return Relation.FOREIGN
-    marked_by = {child.labels.get(CONTROLLER), marks.get(CONTROLLER)}
-    only_ours = marked_by <= {None, owner.reconciler}
-    written_for = _written_for(child, marks)
+    reconcilers = {child.labels.get(CONTROLLER), annotations.get(CONTROLLER)}
+    only_ours = reconcilers <= {None, owner.reconciler}
+    written_for = _written_for(child, annotations)
     is_copy = written_for != child.key
     if controller is not None or (owner.adopt is True and owner.is_referenced_by(child)):
         if is_copy and owner_key(child) != owner.obj.key:
@@ -155,22 +164,28 @@ def relation(child: Object, owner: Owner) -> Relation:
         return Relation.HANDED_OVER if only_ours else Relation.FREE
     if owner_key(child) == owner.obj.key:
         return Relation.RESTORED if only_ours else Relation.FREE
-    named = _key(marks.get(OWNER))
+    named = _key(annotations.get(OWNER))
     if named is not None and written_for is not None and (named.name, written_for.name) == (owner.obj.name, child.name):
         return Relation.FREE if is_copy else Relation.RELOCATED
     return Relation.FREE if owner.adopt is True and (named is None or is_copy) else Relation.FOREIGN
 
 
 def other_reconciler_of(child: Object, owner: Owner) -> str | None:
-    """Return the name of another reconciler whose child this is. None if one of its two marks was edited."""
+    """Return the name of another reconciler that manages `child`, or None.
+
+    The label and the annotation `CONTROLLER` must agree. If one of them was edited, the result is None.
+    """
     name = child.labels.get(CONTROLLER)
     return name if name != owner.reconciler and name == child.annotations.get(CONTROLLER) else None
 
 
 def owner_key(child: Object) -> ObjectKey | None:
-    """Return the key of the owner that the marks name. If a namespace was restored as another, it is in that one."""
-    marks = child.annotations
-    owner, written_for = _key(marks.get(OWNER)), _written_for(child, marks)
+    """Return the key of the owner that the tracking annotations of `child` name, or None.
+
+    If the owner and the child were restored into another namespace, the key has the new namespace.
+    """
+    annotations = child.annotations
+    owner, written_for = _key(annotations.get(OWNER)), _written_for(child, annotations)
     if owner is None or written_for is None:
         return None
     if written_for == child.key:
@@ -180,7 +195,7 @@ def owner_key(child: Object) -> ObjectKey | None:
 
 
 def explain_foreign_child(child: Object, owner: Owner) -> str:
-    """Explain why `owner` cannot have `child`, and what to do."""
+    """Return a message that explains why `child` cannot become a child of `owner`, and what the user can do."""
     what, controller = ChildId.of(child), child.controller
     if rival := other_reconciler_of(child, owner):
         return (
@@ -206,13 +221,13 @@ def finalizer_of(reconciler: str) -> str:
 
 
 def name_some(children: Sequence[ChildId]) -> str:
-    """Return the first few of `children` for a message, and the number of the others."""
+    """Return a text for a message that lists the first few `children` and counts the rest."""
     more = f" and {len(children) - _IN_MESSAGE} more" if len(children) > _IN_MESSAGE else ""
     return ", ".join(map(str, children[:_IN_MESSAGE])) + more
 
 
 def without_tracking(metadata: Mapping[str, Any]) -> Json:
-    """Return a copy of `metadata` whose labels and annotations have no marks."""
+    """Return a copy of `metadata` without the tracking labels and annotations."""
     result = dict(metadata)
     for part in ("labels", "annotations"):
         if isinstance(values := metadata.get(part), Mapping) and any(map(_is_mark, values)):
@@ -221,7 +236,7 @@ def without_tracking(metadata: Mapping[str, Any]) -> Json:
 
 
 def is_tracked(obj: Object) -> bool:
-    """Whether `without_tracking` would remove anything."""
+    """Return whether `obj` has a tracking label or annotation that `without_tracking` would remove."""
     return CONTROLLER in obj.labels or any(map(_is_mark, obj.annotations))
 
 
@@ -230,7 +245,7 @@ def _is_mark(name: str) -> bool:
 
 
 def _written_for(child: Object, annotations: Mapping[str, str]) -> ObjectKey | None:
-    """Return the key of the object for which the marks were written; None if that is of another kind."""
+    """Return the key of the object that the tracking annotations were written for, or None if it is of another kind."""
     if (mark := annotations.get(WRITTEN_FOR)) is None:
         return child.key
     if mark == ChildId.of(child).mark:

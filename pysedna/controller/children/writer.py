@@ -1,11 +1,12 @@
-"""`ChildWriter` plans and sends the writes of one child, until the child is as desired.
+"""`ChildWriter` plans and sends the writes of one child, until the child matches its desired state.
 
-If the server refuses a write because the cache was stale, the child is read and the write is planned again.
+If the server rejects a write because our cache was stale, the writer reads the child and plans the write again.
 
-The response to a write shows the same state as its event. So a reconcile for that event would usually repeat the same
-work, and the final apply of a child is sent *quietly*: its event is dropped. That is not done if the function has read
-the child, or if `fights` has to check whether the child keeps changing. `ChildWriter.needs_another_reconcile` covers
-what turns out only after the write.
+The response to a write shows the same state as the watch event for that write, so a reconcile for the event would
+usually repeat the same work. The final apply of a child is therefore sent *quietly*, which means that its event is
+dropped. The event is not dropped if the reconcile function has read the child, or if `fights` needs another reconcile
+to check whether the child keeps changing. Sometimes we learn only after a quiet write that another reconcile is needed.
+`ChildWriter.needs_another_reconcile` reports these cases.
 """
 
 from __future__ import annotations
@@ -35,30 +36,35 @@ from pysedna.controller.children.tracking import ChildId, Relation
 from pysedna.controller.errors import Cancelled, OwnershipConflict, TemporaryError
 from pysedna.controller.loop.caches import get_live
 
-_WRITES = 8  # for one child, including those that meet a conflict
-_SEEN_SECONDS = 1.0  # until the next reconcile, in case a predicate drops the event of a child that has changed
+_WRITES = 8  # the maximum number of writes in a row for one child, including the writes that get a conflict
+# The requeue delay after a child has changed during the reconcile. We requeue because a predicate may drop the event.
+_SEEN_SECONDS = 1.0
 
 
 class ChildWriter:
-    """Writes the children of one owner during one reconcile. Different children may be written at the same time."""
+    """Writes the children of one owner during one reconcile. Different children may be written concurrently."""
 
     def __init__(self, client: ChildClient) -> None:
         self._client, self._owner, self._memory, self._engine = client, client.owner, client.memory, client.owner.engine
         self.seen: set[tuple[str, int]] = set()
-        """The uid and generation of the children whose rules have `needs_current_view`, before the function ran."""
+        """The (uid, generation) of each child when the reconcile function started.
+
+        Only the children of kinds with `KindRules.needs_current_view` are included.
+        """
         self._written_quietly: list[ChildId] = []
         self._has_work_left = False
 
     def needs_another_reconcile(self) -> bool:
-        """Whether a quiet write has changed something that this reconcile has read, or has left work to do."""
+        """Return whether a quiet write has changed an object that this reconcile has read, or has left work to do."""
         return self._has_work_left or any(
             self._owner.attempt.reader.has_read(*child) for child in self._written_quietly
         )
 
     def converge(self, desired: Desired, outcome: Outcome, rules: KindRules) -> None:
-        """Write a child until it is as desired. `outcome` has its state as far as it is known, and is updated."""
+        """Write a child until it matches `desired`. `outcome` holds the child's last known state, and is updated."""
         resource, first = self._client.resource(desired.kind), True
-        # Add the finalizer first. If the owner were deleted between the two writes, the child would be left behind.
+        # Add the owner's finalizer before writing the child. In the opposite order, deleting the owner between the two
+        # writes would leave the child behind.
         if (
             plan.needs_finalizer(self._owner.latest, desired)
             and self._engine.finalizer not in self._owner.obj.finalizers
@@ -82,11 +88,11 @@ class ChildWriter:
                 sent, outcome.stored = self._send_or_clear(desired, before, write, rules, quietly=quietly)
             except (AlreadyExistsError, ConflictError, NotFoundError) as error:
                 if isinstance(error, NotFoundError) and outcome.stored is None:
-                    raise  # its namespace does not exist
+                    raise  # the child's namespace does not exist
                 if desired.edit:  # the edit was made to an older version, so the function has to decide again
                     raise Cancelled(f"{desired.id} has changed since the reconcile read it") from error
-                # Another controller may change the child so often that our repairs always get a conflict. Count those
-                # too, or we would never slow down.
+                # Another controller may change the child so often that our repairs always get a conflict. Count these
+                # failed repairs too, or we would never throttle them.
                 if write.verb == "restored":
                     self._count(desired.id, write)
                 was_missing, outcome.stored = outcome.stored is None, get_live(resource, desired.id.key)
@@ -99,7 +105,7 @@ class ChildWriter:
                 and outcome.stored is not None
                 and before.resource_version == outcome.stored.resource_version
             ):
-                # The write changed nothing: the server only stores our value in another form. That is not a fight.
+                # The write changed nothing, because the server stores our value in another form. Do not throttle it.
                 self._memory.fights.rest(desired.id)
             else:
                 if first:
@@ -118,7 +124,10 @@ class ChildWriter:
     def _send_or_clear(
         self, desired: Desired, stored: Object | None, write: Write, rules: KindRules, *, quietly: bool = False
     ) -> tuple[Write, Object | None]:
-        """Send `write` or, if it is refused, what clears the way for it. Return which one it was, and the child."""
+        """Send `write`. If the server rejects it, send a write that works around the rejection instead.
+
+        Return the write that succeeded, and the resulting state of the child.
+        """
         if write.takes and stored is not None:
             self._check_takeover(stored, write.takes)
         if stored is not None and write.method == "apply" and rules.needs_current_view:
@@ -129,7 +138,7 @@ class ChildWriter:
             return write, self._client.send(desired.kind, desired.id, write, quietly=quietly and write.last)
         except RequestError as error:
             # A creation that timed out may still succeed, even after the owner is gone. The garbage collector will not
-            # delete a child without an owner reference, so remember to look for it.
+            # delete a child without an owner reference, so remember to look for this child later.
             if (
                 error.maybe_applied
                 and stored is None
@@ -138,7 +147,7 @@ class ChildWriter:
                 self._memory.unanswered[desired.id] = desired.kind
             if not isinstance(error, ApiError):
                 raise
-            # An apply rejects unknown fields, while a create drops them, which is what strict=False asks for.
+            # An apply rejects unknown fields. With strict=False, fall back to a create request, which drops them.
             if stored is None and not desired.owns.strict and "failed to create typed patch object" in error.message:
                 write = replace(write, method="create", body=plan.with_version(write.body, {"resourceVersion": ""}))
                 return write, self._client.send(desired.kind, desired.id, write)
@@ -150,8 +159,8 @@ class ChildWriter:
                 raise
         if remedy.method == "apply":
             return self._send_or_clear(desired, stored, remedy, rules)
-        # A webhook that changes an immutable field in every update makes all updates fail, and we would replace the
-        # child for nothing. An empty patch fails in that case too, so try one first.
+        # A webhook that changes an immutable field in every update makes all updates fail, and replacing the child
+        # would not help. Such a webhook also makes an empty patch fail, so try an empty patch before deleting.
         if remedy.method == "delete":
             self._client.resource(desired.kind).patch(stored.key, {}, dry_run=True)
         self._client.check_creatable(desired.kind, plan.dry_run_body(self._owner.latest, desired, stored))
@@ -160,15 +169,16 @@ class ChildWriter:
         return remedy, self._client.send(desired.kind, desired.id, remedy)
 
     def _check_seen(self, stored: Object) -> None:
-        """Postpone the child if it has appeared or changed since the function was called."""
+        """Postpone the write if the child has appeared or changed since the reconcile function was called."""
         if (stored.uid, stored.generation) in self.seen or self._owner.attempt.dry_run:
             return
-        if self._engine.kinds[stored.api_version, stored.kind].cache.selects(stored):  # otherwise no call would see it
+        # If the cache does not select the child, no later reconcile would see it either, so postponing would not help.
+        if self._engine.kinds[stored.api_version, stored.kind].cache.selects(stored):
             self._owner.delays.append(_SEEN_SECONDS)
             raise Postponed("it has changed during the reconcile, so the next reconcile applies its manifest")
 
     def _check_takeover(self, child: Object, relation: Relation) -> None:
-        """Raise unless the owner may take `child`, judging by the server."""
+        """Check with live reads that the owner may take over `child`, and raise if it may not."""
         self._owner.check_alive()
         if relation is Relation.RELOCATED:
             with suppress(ForbiddenError, ScopeError):
@@ -182,9 +192,10 @@ class ChildWriter:
 
 
 def _has_work_left(desired: Desired, written: Object | None, rules: KindRules) -> bool:
-    """Whether the result of a write calls for another write, or for a report in the owner's status.
+    """Return whether the written child needs another write, or has to be reported in the owner's status.
 
-    Admission may have changed the child. And if an update has removed a keep annotation, the child needs a reference.
+    For example, admission may have changed the child. Or the update may have removed a keep annotation, so that the
+    child now needs an owner reference.
     """
     if written is None or is_paused(written):
         return True
@@ -195,5 +206,5 @@ def _has_work_left(desired: Desired, written: Object | None, rules: KindRules) -
 
 
 def _has_managers(child: Object | None) -> bool:
-    """Whether `child` has managedFields. The server drops them if they would make the object too large."""
+    """Return whether `child` has managedFields. The server drops them if they would make the object too large."""
     return child is not None and "managedFields" in child.metadata

@@ -1,7 +1,8 @@
 """`ApiServers`: the addresses at which a Kubernetes client could reach a cluster.
 
-The requests of another client are encrypted, so a write cannot be told from a read. But every client has to connect
-first, whichever library it uses and whenever it was created. `guard` rejects the connections to these addresses.
+The requests of other Kubernetes clients are encrypted, so we cannot distinguish their writes from their reads. But
+every client has to connect first, whichever library it uses and whenever it was created. So `guard` rejects connections
+to these addresses.
 """
 
 from __future__ import annotations
@@ -19,11 +20,12 @@ _IN_CLUSTER = ("kubernetes", "kubernetes.default", "kubernetes.default.svc", "ku
 
 
 class ApiServers:
-    """The servers of all clusters in the user's kubeconfigs, and that of the cluster in which this process runs.
+    """The API servers of all clusters in the user's kubeconfigs, and of the cluster in which this process runs.
 
-    The previewed cluster is not enough, because another client ignores our ``--kubeconfig`` and ``--context``.
+    Blocking only the previewed cluster is not enough. Other clients ignore our ``--kubeconfig`` and ``--context``
+    options, so they may connect to a different cluster.
 
-    :param kubeconfig: a file to read besides those that clients read by default
+    :param kubeconfig: a kubeconfig file to read in addition to the files that clients read by default
     """
 
     def __init__(self, kubeconfig: str | None) -> None:
@@ -37,21 +39,21 @@ class ApiServers:
             self._add_clusters(Path(file))
 
     def add(self, host: object, port: object) -> None:
-        """Add an address that one of our own clients uses. It may be that of a proxy or of a load balancer."""
+        """Add an address that one of our own clients uses. The address may belong to a proxy or a load balancer."""
         self._addresses.add(_address(host, port))
 
     def has(self, host: object, port: object) -> bool:
-        """Whether a host name or an IP address, with this port, leads to an API server."""
+        """Return whether a host name or an IP address, with this port, leads to an API server."""
         return _address(host, port) in self._addresses
 
     def are_named_in(self, arguments: Iterable[str]) -> bool:
-        """Whether the arguments of a program contain the URL of an API server, or the path of a kubeconfig."""
+        """Return whether the arguments of a program contain the URL of an API server, or the path of a kubeconfig."""
         return any(text in argument for argument in arguments for text in (*self._urls, *self._files, ".kube/config"))
 
     def _add_clusters(self, file: Path) -> None:
-        if not file.is_file():  # a pipe can be read only once, and our own client needs it
+        if not file.is_file():  # skip a pipe, which can be read only once and has to be left for our own client
             return
-        # No client can use a file that is unreadable or malformed either.
+        # Ignore an unreadable or malformed file, because no other client could use it either.
         with suppress(OSError, YAMLError, ValueError, LookupError, TypeError, AttributeError):
             for entry in yaml.load(file.read_bytes())["clusters"]:
                 for url in filter(None, map((entry.get("cluster") or {}).get, ("server", "proxy-url"))):
@@ -61,9 +63,9 @@ class ApiServers:
 
 
 def _address(host: object, port: object) -> tuple[str, str]:
-    """Return one spelling for all spellings of an address."""
+    """Normalize an address, so that different spellings of the same address compare equal."""
     name = (host.decode(errors="replace") if isinstance(host, bytes) else str(host)).lower().rstrip(".")
-    with suppress(ValueError):  # it is a host name
+    with suppress(ValueError):  # raised if `name` is a host name and not an IP address
         address = ip_address(name)
         address = getattr(address, "ipv4_mapped", None) or address
         name = "localhost" if address.is_loopback or address.is_unspecified else str(address)

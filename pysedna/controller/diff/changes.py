@@ -1,4 +1,4 @@
-"""`Change`: the fields in which an object would differ from the stored one, without the values of Secrets. Pure."""
+"""`Change`: the fields in which an object would differ from its stored state, with Secret values hidden. No I/O."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ _JOB_LABELS = ("controller-uid", "batch.kubernetes.io/controller-uid", "job-name
 
 @dataclass(frozen=True, slots=True)
 class FieldChange:
-    """A value that changes. None if it is not set. The path names list items, as in ``spec.ports[http].port``."""
+    """The change of one field. `old` or `new` is None if the field is not set.
+
+    The path identifies list items by their name, as in ``spec.ports[http].port``.
+    """
 
     path: str
     old: Any
@@ -32,8 +35,8 @@ class FieldChange:
 class Change:
     """What would happen to one object.
 
-    :param action: with "refused" and "held", the object stays as it is
-    :param reason: why it stays, or why the change has its effects
+    :param action: what would be done to the object. With "refused" and "held", the object stays unchanged
+    :param reason: why the object stays unchanged, or why the change has the listed `effects`
     """
 
     action: Literal["create", "change", "replace", "delete", "refused", "held"]
@@ -48,7 +51,7 @@ class Change:
 def change_of(
     child: ChildId, entry: RecordedObject, redact: Redact, dependents: Dependents = NO_DEPENDENTS
 ) -> Change | None:
-    """Return the change in `entry`; None if only the status or our own marks would change."""
+    """Return the change in `entry`, or None if only the status or our tracking labels and annotations would change."""
     found = effects(child, entry, dependents)
     change = Change("change", child.kind, *child.key, tuple(found), reason="; ".join(filter(None, found.values())))
     if entry.after is None:
@@ -58,18 +61,19 @@ def change_of(
     if entry.before is None:
         return replace(change, action="create", name=_stable_name(entry.after["metadata"]))
     if entry.is_deleted:
-        # The message says that the claims are kept, so it must not stand beside a scale-down that deletes some.
+        # The replacement's message says that the PersistentVolumeClaims are kept. Use it only if there is no other
+        # reason, because that reason may be a scale-down that deletes some of the claims.
         has_message = entry.propagation == "Orphan" and not change.reason
         return replace(change, action="replace", reason=replacement_of(entry).message if has_message else change.reason)
     return change if change.fields else None
 
 
 def refusal_of(child: ChildId, entry: RecordedObject | None, reason: str, redact: Redact) -> Change:
-    """Return the change for a write that was refused. `entry` has its manifest, if it was sent."""
+    """Return the change for a write that was rejected. If the write was sent, `entry` holds its manifest."""
     found: Iterator[FieldChange] = iter(())
     if entry is not None and entry.before is not None and entry.after is not None:
         found = differences(_visible(child, entry.before, is_new=True), _visible(child, entry.after, is_new=True))
-    # A manifest lacks the defaults, which would look removed.
+    # Skip the fields that the manifest lacks. It has no server defaults, so defaulted fields would look removed.
     fields = tuple(_hide(child, each, redact) for each in found if each.new is not None)
     return Change("refused", child.kind, *child.key, fields=fields, reason=redact(reason))
 
@@ -84,14 +88,17 @@ def differences(old: Any, new: Any, path: str = "") -> Iterator[FieldChange]:
         for name in before | after:
             yield from differences(before.get(name), after.get(name), f"{path}[{name}]")
         order = [name for name in before if name in after], [name for name in after if name in before]
-        if order[0] != order[1]:  # another order of env restarts the pods too
+        if order[0] != order[1]:  # the order matters: reordering `env`, for example, restarts the pods
             yield FieldChange(f"{path} (order)", *order)
     elif old != new:
         yield FieldChange(path, old, new)
 
 
 def _items(value: Any) -> dict[Any, Any]:
-    """Return a list of objects by their names, or else by position. Empty for any other value."""
+    """Return a list of objects as a dict, keyed by name if all have unique names, and otherwise by position.
+
+    The result is empty if `value` is not a list of objects.
+    """
     if not isinstance(value, list) or not all(isinstance(item, dict) for item in value):
         return {}
     named = {item["name"]: item for item in value if isinstance(item.get("name"), str)}
@@ -99,7 +106,7 @@ def _items(value: Any) -> dict[Any, Any]:
 
 
 def _visible(child: ChildId, obj: Json, *, is_new: bool) -> Json:
-    """Return `obj` without its status, our marks, and what the server generates."""
+    """Return `obj` without its status, our tracking labels and annotations, and server-generated fields."""
     metadata = tracking.without_tracking(obj.get("metadata", {}))
     shown: Json = {
         "labels": metadata.get("labels"),
@@ -126,7 +133,7 @@ def _without(values: Json, *names: str) -> Json:
 
 
 def _stable_name(metadata: Json) -> str:
-    """Return the name of a new object. A generated one will be different when it is really created."""
+    """Return the name of a new object, or "prefix*" for a generated name, which would differ in a real creation."""
     return f"{metadata['generateName']}*" if metadata.get("generateName") else metadata["name"]
 
 

@@ -1,8 +1,8 @@
-"""`Decoy`: the API server that subprocesses find in their environment in place of the real one.
+"""`Decoy`: a fake API server. The environment of subprocesses points to it instead of the real API server.
 
-We cannot see the connections of another process, but kubectl, helm and the client libraries all look for their cluster
-in the same variables. The decoy has no credentials and forwards nothing. It only reports each request, so that an
-object counts as not previewed even if the function ignores the exit code of the program.
+We cannot see the connections of another process, but kubectl, helm and the client libraries all find their cluster
+through the same environment variables. The decoy has no credentials and forwards nothing. It only reports each request,
+so that an object counts as not previewed even if the reconcile function ignores the program's exit code.
 """
 
 from __future__ import annotations
@@ -17,7 +17,9 @@ from pathlib import Path
 
 
 class Decoy:
-    """Listens on the loopback interface until the process exits, because a subprocess may be started until then.
+    """A fake API server on the loopback interface.
+
+    It listens until the process exits, because the operator may start a subprocess at any time.
 
     :param on_request: called for each connection, before the client gets its answer
     """
@@ -34,12 +36,12 @@ class Decoy:
             do_POST = do_PUT = do_PATCH = do_DELETE = do_GET  # noqa: N815 - the names that the base class calls
 
             def log_message(self, *arguments: object, **options: object) -> None:
-                """Keep the terminal free for the preview."""
+                """Log nothing, so that the terminal shows only the preview."""
 
         server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         threading.Thread(target=server.serve_forever, name="decoy", daemon=True).start()
         url = f"http://127.0.0.1:{server.server_port}"
-        self._directory = tempfile.TemporaryDirectory(prefix="pysedna-diff-")  # removed at the exit
+        self._directory = tempfile.TemporaryDirectory(prefix="pysedna-diff-")  # removed when the process exits
         kubeconfig = Path(self._directory.name, "config")
         kubeconfig.write_text(json.dumps(_kubeconfig(url)))
         self.environment = {
@@ -49,7 +51,7 @@ class Decoy:
             "HELM_KUBEAPISERVER": url,
             "HELM_KUBECONTEXT": "decoy",
         }
-        """The variables that lead a client here."""
+        """The environment variables that point Kubernetes clients to the decoy."""
 
 
 def _kubeconfig(url: str) -> dict[str, object]:

@@ -1,4 +1,4 @@
-"""Reads the pods and claims on which the effects of a change depend."""
+"""Reads the pods and PersistentVolumeClaims on which the effects of a change depend."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ _CLAIM = ("v1", "PersistentVolumeClaim")
 
 
 def read_dependents(client: Client, child: ChildId, entry: RecordedObject) -> Dependents:
-    """Return what `effects` needs for the change in `entry`. Most changes need no request. Raises InformersError."""
+    """Return the pods and claims that `effects` needs for the change in `entry`. Most changes need no request.
+
+    :raises InformersError: the pods or claims cannot be listed
+    """
 
     def read(kind: tuple[str, str], selector: LabelSelector | None = None) -> list[Object]:
         resource = client.resource(kind)

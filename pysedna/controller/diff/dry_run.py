@@ -1,4 +1,4 @@
-"""`DryRunBackend`: the one place that all requests pass. A write becomes a dry run, or is refused."""
+"""`DryRunBackend`: the backend through which all requests pass. It turns each write into a dry run, or rejects it."""
 
 from __future__ import annotations
 
@@ -29,7 +29,8 @@ from pysedna.controller.diff.recording import NEW_VERSION, RecordedObject, Recor
 from pysedna.controller.helpers.changes import merge_patch, rebase
 from pysedna.controller.loop.seen_secrets import SECRET
 
-# Other subresources may reach into a pod or a node even with GET, as proxy does, or are not known to honor a dry run.
+# The subresources that a preview may read and write. The others are rejected. Some of them, such as proxy, can act on a
+# pod or a node even with GET, and the rest are not known to honor a dry run.
 _READABLE, _WRITABLE = ("", "status", "scale", "log"), ("", "status", "scale", "eviction")
 _CONNECTS = frozenset({"attach", "exec", "portforward", "proxy"})
 _MERGE_PATCH = "application/merge-patch+json"
@@ -47,13 +48,19 @@ class DryRun:
         return DryRunBackend(backend, self)
 
     def refuse(self, what: str) -> NoReturn:
-        """Record that the function may not do `what`, such as "run a command in a pod", and raise PermissionError."""
+        """Record that the function attempted a forbidden action, and raise PermissionError.
+
+        :param what: the action, such as "run a command in a pod"
+        """
         self.recording.refusals.append(what)
         raise PermissionError(f"a dry run may not {what}")
 
 
 class DryRunBackend:
-    """See `Backend` for the methods. It has no ``__getattr__``, so that a new method cannot bypass it."""
+    """A `Backend` that turns writes into dry runs.
+
+    The class deliberately has no ``__getattr__``, so that a method added to `Backend` later cannot bypass the dry run.
+    """
 
     def __init__(self, backend: Backend, dry_run: DryRun) -> None:
         self._backend, self._dry_run = backend, dry_run
@@ -109,16 +116,16 @@ class DryRunBackend:
         if not request.is_write:
             return self._read(request, timeout)
         if "dryRun" in request.query or (request.verb == "delete" and "dryRun" in _body(request)):
-            return self._send(request, timeout)  # the caller only asks, and expects no change
+            return self._send(request, timeout)  # the caller itself asked for a dry run, so there is nothing to record
         return msgspec.json.encode(self._write(request, timeout))
 
     # Safety: `_send` and `watch` pass each `Request` through `_admit`
 
     def _admit(self, request: Request) -> Request:
-        """Return the request in a form that stores nothing, or refuse it."""
+        """Return the request in a form that stores nothing. Raise PermissionError if there is no such form."""
         if request.subresource not in (_WRITABLE if request.is_write else _READABLE):
             self._dry_run.refuse(f"{request.verb} {request.resource} of {request.key}")
-        if request.method == "DELETE":  # its options are in the body, and the server then ignores the query
+        if request.method == "DELETE":  # the server ignores the query if a DELETE has its options in the body
             return replace(request, body=msgspec.json.encode(_body(request) | {"dryRun": ["All"]}))
         return replace(request, query={**request.query, "dryRun": "All"}) if request.is_write else request
 
@@ -144,7 +151,7 @@ class DryRunBackend:
 
     def _write(self, request: Request, timeout: float | None) -> Json:
         recording, body = self._dry_run.recording, _body(request)
-        self._admit(request)  # refuse it even if we would answer it ourselves
+        self._admit(request)  # reject a forbidden request even if we would answer it without the server
         entry = self._entry(request) or RecordedObject(stored := self._stored(request, timeout), stored)
         metadata = body.get("preconditions") or body.get("metadata") or {}
         if entry.before is not None and metadata.get("resourceVersion") == NEW_VERSION:
@@ -155,7 +162,7 @@ class DryRunBackend:
                 entry.update(self._create(request, entry, timeout))
             elif entry.after is None:
                 raise _not_found(request)
-            elif entry.is_new:  # the server does not have it, so it cannot tell the result
+            elif entry.is_new:  # the object does not exist on the server, so a dry run cannot compute the result
                 self._dry_run.refuse(f"{request.verb} {_id(request)} after creating it")
             elif request.verb == "delete" or request.subresource == "eviction":
                 self._send(request, timeout)
@@ -171,22 +178,27 @@ class DryRunBackend:
             if request.key is not None:
                 recording.rejected[_id(request)] = RecordedObject(entry.before, body)
                 if isinstance(error, ConflictError) and not entry.is_new:
-                    recording.entries.pop(_id(request), None)  # it is out of date, and the caller starts over
+                    recording.entries.pop(_id(request), None)  # the entry is out of date, and the caller starts over
             raise
         if entry.after is None:
             recording.entries[_id(request)] = entry
-        elif (obj := Object.from_dict(entry.after)).name:  # a review, such as a SubjectAccessReview, has none
+        elif (obj := Object.from_dict(entry.after)).name:  # a review, such as a SubjectAccessReview, has no name
             recording.entries[ChildId(request.info.group, request.info.kind, obj.key)] = entry
         return entry.after or _DELETED
 
     def _create(self, request: Request, entry: RecordedObject, timeout: float | None) -> Json:
-        """Return the new object. If the server cannot tell its defaults yet, return the manifest."""
+        """Return the object as the server would create it.
+
+        If the server cannot run the creation yet, for example because the CRD or Namespace exists only in the
+        recording, return the manifest without server defaults.
+        """
         body, recording = _body(request), self._dry_run.recording
         body["metadata"] = body.get("metadata", {}) | {"resourceVersion": ""}
         try:
             if entry.before is None:
                 return self._fetch(request, timeout)
-            # The object that it replaces is still there, so ask under another name. A longer one might be invalid.
+            # The object to be replaced still exists on the server, so send the dry run under another name. Avoid making
+            # a long name longer, because it might become invalid.
             name = entry.before["metadata"]["name"]
             alias = f"{name[:-8]}x{uuid.uuid4().hex[:7]}"
             renamed = _with_body(request, body | {"metadata": body["metadata"] | {"name": alias}})
@@ -196,7 +208,8 @@ class DryRunBackend:
             if recording.defined_resource(request.info.api_version, request.info.kind, "") is None:
                 raise
         except ApiError as error:
-            # The old object may hold a port or a quota. The writer has validated the replacement before the deletion.
+            # Ignore the error for a replacement, because the old object may still hold a port or a quota. The code that
+            # replaces the child has already validated the new manifest before it deleted the old object.
             if entry.before is None and not recording.would_resolve(error.message):
                 raise
         else:
@@ -208,8 +221,9 @@ class DryRunBackend:
         ours = fields.applied(after, manager) if request.verb == "apply" and entry.before else None
         if ours is None or ours == fields.applied(before, manager):
             return self._fetch(request, timeout)
-        # The writer has reassigned managedFields, so that this apply removes or keeps certain fields. The server has
-        # not stored that. So apply it here, and let the server validate the result and add the defaults.
+        # An earlier write in this reconcile changed managedFields, so that this apply removes or keeps certain fields.
+        # That write was a dry run, so the server still has the old managedFields. We therefore compute the apply
+        # locally, and send the result as a merge patch for the server to validate and to add defaults.
         patch = merge_patch(before, fields.after_apply(before, _body(request), ours, fields.of_others(after, manager)))
         request = replace(request, verb="patch", content_type=_MERGE_PATCH, query={"fieldManager": manager})
         return self._fetch(_with_body(request, patch), timeout)

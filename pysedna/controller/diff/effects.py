@@ -1,8 +1,9 @@
-"""What a change means for pods and data. Pure.
+"""Works out what a change means for pods and data. No I/O.
 
 The rules follow the workload controllers of kube-controller-manager. A pod restarts if it is outdated after the change
-and nothing holds it back. So a change can restart pods without touching the template, by releasing a pending revision.
-Where the stored state does not tell whether a pod is outdated, the rules assume that it is.
+and nothing holds back its update, such as a paused rollout, a partition or the OnDelete strategy. So a change can
+restart pods without touching the template, if it lets a pending rollout continue. If the stored state does not show
+whether a pod is outdated, the rules assume that it is.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ _ROLLING = (("apps", "DaemonSet"), ("apps", "Deployment"), STATEFUL_SET)
 _AUTOSCALER = ("autoscaling", "HorizontalPodAutoscaler")
 _BUILT_IN_GROUPS = frozenset(api_version.rpartition("/")[0] for api_version, _ in TRAITS)
 _PLACEMENT = ("nodeName", "nodeSelector", "affinity", "tolerations")
-_NAMED = 5  # pods or claims in a reason
+_NAMED = 5  # how many pods or PersistentVolumeClaims a reason lists by name
 _RELEASED = "an earlier change of the template has not reached {} yet, and nothing would hold it back"
 _ADOPTED = "it adopts pods that are already running, and restarts those that have another template"
 
@@ -59,14 +60,14 @@ NO_DEPENDENTS = Dependents()
 
 
 def depends_on_pods(child: ChildId, entry: RecordedObject) -> bool:
-    """Whether `effects` needs `Dependents.pods` for this change."""
+    """Return whether `effects` needs `Dependents.pods` for this change."""
     if entry.after is None or child[:2] not in _ROLLING:
         return False
     return entry.before is None or (child[:2] == STATEFUL_SET and _changes_spec(entry))
 
 
 def depends_on_claims(child: ChildId, entry: RecordedObject) -> bool:
-    """Whether `effects` needs `Dependents.claims` for this change."""
+    """Return whether `effects` needs `Dependents.claims` for this change."""
     return child[:2] == STATEFUL_SET and entry.is_deleted and entry.propagation != "Orphan"
 
 
@@ -86,7 +87,7 @@ def effects(child: ChildId, entry: RecordedObject, dependents: Dependents = NO_D
 
 
 def unknown_consequences(child: ChildId, entry: RecordedObject, recording: Recording, *, is_owner: bool) -> str:
-    """Return why a change may have effects that `effects` cannot tell, or "".
+    """Return why a change may have effects that `effects` cannot predict, or "" if there is no such reason.
 
     :param is_owner: whether `child` is the reconciled object itself
     """
@@ -94,14 +95,14 @@ def unknown_consequences(child: ChildId, entry: RecordedObject, recording: Recor
         return "the function changes the object itself, and may do more in its next reconcile"
     if child[:2] == _AUTOSCALER and entry.after is not None and _changes_spec(entry):
         return f"{child} may scale its workload down"
-    # If its CRD is only now being created, no controller has pods or data for a custom object yet.
+    # If a custom object's CRD is only now being created, no controller can have pods or data for the object yet.
     if child.group not in _BUILT_IN_GROUPS and not recording.creates_definition(child):
         return f"{child} is a custom object, so only its own controller knows what happens to pods and data"
     return ""
 
 
 def replacement_of(entry: RecordedObject) -> Replacement:
-    """Return what it does to replace the stored object of `entry`."""
+    """Return the consequences of replacing the stored object of `entry`."""
     stored = Object.from_dict(entry.before or {})
     return rules_for(*ChildId.of(stored)[:2]).replacement(stored, entry.after or {})
 
@@ -126,12 +127,16 @@ def _of_job(kind: str, entry: RecordedObject) -> Iterator[Effect]:
 
 
 def _of_creation(child: ChildId, new: Json, pods: Sequence[Object]) -> Effects:
-    """A new workload adopts what a deletion with ``--cascade=orphan``, or a restore, has left without a controller."""
+    """Return the effects of creating a workload.
+
+    A new workload adopts matching objects that have no controller. A deletion with ``--cascade=orphan`` or a restore
+    from a backup can leave such objects behind.
+    """
     if child[:2] == STATEFUL_SET:
         running = set(_by_ordinal(child, [pod for pod in pods if pod.controller is None]))
         restart = {Effect.RESTART: _ADOPTED} if any(_is_released(new, each) for each in running) else {}
         return restart | _of_scaling(child, new, running)
-    if child.kind == "Deployment":  # it adopts ReplicaSets, which are named after their Deployment
+    if child.kind == "Deployment":  # a Deployment adopts ReplicaSets, whose names start with the Deployment's name
         adopted = [pod for pod in pods if pod.controller and pod.controller.name.rpartition("-")[0] == child.key.name]
     else:
         adopted = [pod for pod in pods if pod.controller is None]
@@ -153,7 +158,8 @@ def _of_deletion(child: ChildId, entry: RecordedObject, dependents: Dependents) 
             result |= _of_scaling(child, new, {*_ordinals(old), *_by_ordinal(child, dependents.pods)})
     if not is_orphaning and _deletes_claims(old, "whenDeleted"):
         result[Effect.DELETE_DATA] = "its retention policy has whenDeleted: Delete"
-    # After a switch to Retain, the controller updates only the claims that have a pod, and it may not have done so yet.
+    # The claims may still be owned by the StatefulSet although its policy was changed to Retain. The controller removes
+    # the owner reference only from claims that have a pod, and it may not have done so yet.
     elif not is_orphaning and (owned := [each.name for each in dependents.claims if _is_owned(each, before)]):
         result[Effect.DELETE_DATA] = f"the garbage collector deletes the claims that it still owns: {_some(owned)}"
     elif old.get("volumeClaimTemplates") and Effect.DELETE_DATA not in result:
@@ -211,7 +217,7 @@ def _images(pod_spec: Json) -> list[str]:
 
 
 def _is_observed(workload: Json) -> bool:
-    """Whether the status describes the stored spec."""
+    """Return whether the workload's status describes its current spec, according to observedGeneration."""
     observed = workload.get("status", {}).get("observedGeneration")
     return observed is not None and observed == workload["metadata"]["generation"]
 
@@ -224,7 +230,9 @@ def _of_stateful_set(child: ChildId, before: Json, new: Json, pods: dict[int, Ob
     current_revision, update_revision = (str(status.get(name, "")) for name in ("currentRevision", "updateRevision"))
 
     def is_outdated(ordinal: int) -> bool:
-        if not _is_observed(before):  # if the pod was not held back, any restart is due to an earlier change
+        # The status is out of date, so assume that a held-back pod is outdated. If the pod was not held back, it would
+        # restart because of an earlier change anyway.
+        if not _is_observed(before):
             return not _is_released(old, ordinal)
         if (pod := pods.get(ordinal)) is not None and pod.deletion_timestamp is None:
             return bool(pod.labels.get("controller-revision-hash") != update_revision)
@@ -244,8 +252,8 @@ def _of_stateful_set(child: ChildId, before: Json, new: Json, pods: dict[int, Ob
 def _of_scaling(child: ChildId, new: Json, running: set[int]) -> Effects:
     """Return what happens to the pods outside the new range of ordinals, and to their claims.
 
-    The controller deletes a claim by making its pod the owner. So it keeps the claims of replicas that are already
-    gone, even if the policy becomes Delete. A pod that is still terminating does lose its claims.
+    The StatefulSet controller deletes a claim by making the claim's pod its owner. So the claims of replicas that are
+    already gone are kept, even if the policy changes to Delete. A pod that is still terminating does lose its claims.
     """
     removed = [f"{child.key.name}-{ordinal}" for ordinal in sorted(running) if ordinal not in _ordinals(new)]
     if removed and _deletes_claims(new, "whenScaled"):
@@ -254,7 +262,10 @@ def _of_scaling(child: ChildId, new: Json, running: set[int]) -> Effects:
 
 
 def _is_released(spec: Json, ordinal: int) -> bool:
-    """Whether the controller updates this pod. The partition counts from the first ordinal, and not from 0."""
+    """Return whether the StatefulSet controller updates the pod with this ordinal.
+
+    The partition is counted from the StatefulSet's first ordinal, not from 0.
+    """
     partition = spec.get("updateStrategy", {}).get("rollingUpdate", {}).get("partition", 0)
     return not _is_held(spec) and ordinal in _ordinals(spec)[partition:]
 

@@ -1,10 +1,11 @@
 """Keeps the operator's own code from changing anything while it is previewed.
 
-By default, that code can neither open connections nor start programs. If the user allows side effects, it can do both,
-but it still cannot reach a cluster except through our clients: connections to `ApiServers` are rejected, and
+By default, the operator's code can neither open connections nor start programs. If the user allows side effects, it can
+do both, but it still cannot reach a cluster except through our clients. Connections to `ApiServers` are rejected, and
 subprocesses are directed to a `Decoy`.
 
-It prevents accidents, and is not a sandbox: audit hooks see neither libraries written in C nor code that evades them.
+The guard prevents accidents, but it is not a sandbox. It relies on audit hooks, which do not see libraries written in
+C, or code that deliberately evades them.
 """
 
 from __future__ import annotations
@@ -26,8 +27,10 @@ from pysedna.controller.diff.dry_run import DryRun
 WITHOUT_FLAG = "without --allow-side-effects"
 
 _CONNECTIONS = frozenset({"socket.connect", "socket.sendto", "socket.sendmsg"})
-_CALLERS_OF_HOOKS = frozenset({"Transport._trace", "Transport._report_warnings"})  # on_request and on_warning
-# The events that start a program, with the positions of its command line and its environment among their arguments.
+# The transport methods that call the user's `on_request` and `on_warning` hooks, which count as operator code.
+_CALLERS_OF_HOOKS = frozenset({"Transport._trace", "Transport._report_warnings"})
+# The audit events that start a program. Each maps to the indexes of the command line and of the environment in the
+# event's arguments.
 _PROGRAMS: Mapping[str, tuple[int | None, int | None]] = {
     "subprocess.Popen": (1, 3),
     "_posixsubprocess.fork_exec": (1, None),
@@ -41,9 +44,12 @@ _CHOOSES_CLUSTER = re.compile(r"kubeconfig|--(kube-)?context|--kube-apiserver", 
 
 
 def restrict_process(dry_run: DryRun, *, allow_side_effects: bool, kubeconfig: str | None) -> None:
-    """Make dry runs of the writes of all new clients. This cannot be undone, so it covers threads that linger too.
+    """Turn the writes of all clients that are created from now on into dry runs.
 
-    Send one request before the operator is imported. The guard learns from it by which route the cluster is reached.
+    The restriction cannot be undone, so it also covers threads that keep running after the preview.
+
+    The caller must send one request before it imports the operator. From that request, the guard learns the address
+    through which the cluster is reached.
 
     :param allow_side_effects: allow subprocesses, and connections to anything but an API server
     :param kubeconfig: the file that the user has chosen, if any
@@ -63,13 +69,13 @@ class _Guard:
         self._dry_run, self._servers, self._decoy = dry_run, servers, decoy
 
     def audit(self, event: str, arguments: tuple[Any, ...]) -> None:
-        if event == "socket.getaddrinfo":  # only here do we see the name of a server, which may have many addresses
+        if event == "socket.getaddrinfo":  # the only event that shows the host name, which may have many IP addresses
             self._check_address(*arguments[:2])
         elif event in _CONNECTIONS:
             self._check_connection(arguments[1])
         elif event in _PROGRAMS and not _is_in_client():
             self._check_program(*(None if index is None else arguments[index] for index in _PROGRAMS[event]))
-            if event.startswith("os.fork"):  # the guard still works in the copy, but cannot report to this process
+            if event.startswith("os.fork"):  # the guard still works in the child, but cannot report to this process
                 self._dry_run.recording.refusals.append("work in a forked process, which a preview cannot follow")
 
     def _check_address(self, host: object, port: object) -> None:
@@ -93,13 +99,16 @@ class _Guard:
         if any(map(_CHOOSES_CLUSTER.search, words)) or self._servers.are_named_in(words):
             self._dry_run.refuse("start a subprocess whose arguments choose a cluster")
         if environment is None:
-            _export(self._decoy.environment)  # the operator may have assigned to os.environ since
+            _export(self._decoy.environment)  # export again, in case the operator has overwritten them in os.environ
         elif any(environment.get(name) != value for name, value in self._decoy.environment.items()):
             self._dry_run.refuse("start a program with its own environment, other than through the module subprocess")
 
 
 def _add_to_subprocesses(variables: Mapping[str, str], on_start: Callable[[subprocess.Popen[Any]], None]) -> None:
-    """Give all subprocesses these variables, and report them, except for credential plugins. `os.environ` stays."""
+    """Patch `subprocess.Popen` to add `variables` to the environment of each subprocess, and to call `on_start`.
+
+    Credential plugins that our own clients start are exempt. `os.environ` is not changed.
+    """
     original: Callable[..., None] = subprocess.Popen.__init__
 
     @functools.wraps(original)
@@ -116,13 +125,13 @@ def _add_to_subprocesses(variables: Mapping[str, str], on_start: Callable[[subpr
 
 
 def _export(variables: Mapping[str, str]) -> None:
-    """Set the variables that a subprocess inherits. Our own clients read `os.environ`, which does not show them."""
+    """Set variables for subprocesses to inherit, without changing `os.environ`, which our own clients read."""
     for name, value in variables.items():
         os.putenv(name, value)
 
 
 def _is_in_client() -> bool:
-    """Whether this thread is sending a request of one of our clients, or is running its credential plugin."""
+    """Return whether this thread is sending a request of one of our clients, or is running its credential plugin."""
     frame = inspect.currentframe()
     while frame is not None and not frame.f_globals.get("__name__", "").startswith("informers.transport."):
         frame = frame.f_back

@@ -1,7 +1,8 @@
-"""`Recording`: what the dry runs of one reconcile would have stored. Pure.
+"""`Recording`: what the dry runs of one reconcile would have stored. No I/O.
 
-The server forgets a dry run, but the reconcile goes on as if it had been stored. It may put the checksum of a changed
-Secret into a pod template, for example. So its later reads and writes are corrected with the recording.
+The server does not store the result of a dry run, but the reconcile continues as if the write had happened. For
+example, it may put the checksum of a changed Secret into a pod template. So the recording is used to correct the
+reconcile's later reads and writes.
 """
 
 from __future__ import annotations
@@ -17,15 +18,17 @@ from pysedna.controller.children.tracking import ChildId
 from pysedna.controller.helpers.changes import rebase
 from pysedna.controller.loop.seen_secrets import SeenSecrets
 
-NEW_VERSION = "new"  # the resourceVersion of a changed object. A dry run returns the old one
+NEW_VERSION = "new"  # the resourceVersion that we give a changed object, because a dry run returns the old version
 
 
 @dataclass(slots=True)
 class RecordedObject:
-    """An object as it is stored, and as it would be. None if it does not exist.
+    """An object as it is stored (`before`), and as it would be after the writes (`after`).
 
-    :param is_deleted: whether the stored object would be deleted. `after` is then its replacement
-    :param propagation: the policy of that deletion
+    Either state is None if the object does not exist at that point.
+
+    :param is_deleted: whether the stored object would be deleted. `after` is then its replacement, if there is one
+    :param propagation: the propagation policy of that deletion
     """
 
     before: Json | None
@@ -39,7 +42,10 @@ class RecordedObject:
         return self.before is None or self.is_deleted
 
     def update(self, result: Json) -> None:
-        """Add the result of a dry run. It is based on `before`, so it lacks the earlier changes."""
+        """Merge the result of a dry run into `after`.
+
+        The server computed the result from `before`, so the result lacks the changes of earlier dry runs.
+        """
         previous = self.after
         self.after = result if self.is_new else rebase(self.before, result, previous)
         if self.after is not None and self.after != previous:
@@ -52,11 +58,11 @@ class RecordedObject:
 
 @dataclass(slots=True)
 class Recording:
-    """The results of the dry runs, in their order.
+    """The results of the dry runs, in the order in which they were sent.
 
-    :param rejected: the last write of each object that the server has refused, with the request's body as `after`
-    :param refusals: what we did not let the function do
-    :param subprocesses: those that the function has started
+    :param rejected: for each object, the last write that the server rejected, with the request's body as `after`
+    :param refusals: descriptions of the actions that the function attempted and that we blocked
+    :param subprocesses: the subprocesses that the function has started
     """
 
     entries: dict[ChildId, RecordedObject] = field(default_factory=dict)
@@ -66,7 +72,7 @@ class Recording:
     secrets: SeenSecrets = field(default_factory=SeenSecrets)
 
     def correct_list(self, request: Request, page: Json) -> Json:
-        """Return a page of a list as it would be after the writes. The first page gets all written objects."""
+        """Return a page of a list as it would be after the writes. All written objects appear on the first page."""
         kind = request.info.group, request.info.kind
         written = {child.key: entry.after for child, entry in [*self.entries.items()] if child[:2] == kind}
         items = [item for item in page.get("items") or () if Object.from_dict(item).key not in written]
@@ -76,7 +82,7 @@ class Recording:
             obj = Object.from_dict(after)
             if request.namespace in ("", obj.namespace) and labels.matches(obj.labels) and selector.matches(obj):
                 items.append(after)
-        # Keep the server's order, or a checksum of the list could differ from the real one.
+        # Sort the items as the server does. Otherwise a checksum of the list could differ from that of a real run.
         return page | {"items": sorted(items, key=lambda item: str(Object.from_dict(item).key))}
 
     def defined_resource(self, api_version: str, kind: str, plural: str) -> ResourceInfo | None:
@@ -90,11 +96,11 @@ class Recording:
         return None
 
     def creates_definition(self, child: ChildId) -> bool:
-        """Whether the CRD of the kind of `child` does not exist yet, and would be created."""
+        """Return whether the CRD of the kind of `child` does not exist yet, and would be created."""
         created = [entry.after for each, entry in [*self.entries.items()] if each[:2] == CRD and entry.before is None]
         return child[:2] in map(defined_kind, filter(None, created))
 
     def would_resolve(self, message: str) -> bool:
-        """Whether an error is about a missing object that would exist by now, such as a Namespace or a Role."""
+        """Return whether an error is about a missing object, such as a Namespace, that a recorded write creates."""
         created = [child for child, entry in [*self.entries.items()] if entry.before is None]
         return any(f'"{child.key.name}" not found' in message for child in created)

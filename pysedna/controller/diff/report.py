@@ -1,4 +1,4 @@
-"""`Preview`, the result for one object, and how many of them are sorted, grouped and counted. Pure."""
+"""`Preview`, the result for one object, and functions that sort, group and count previews. No I/O."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ _HARM = (
 class Preview:
     """What the reconciles of an object would do.
 
-    :param error: why it was not previewed. `changes` then has those that were found until then
+    :param error: why the object was not previewed. `changes` then holds the changes that were found before the error
     """
 
     kind: str
@@ -47,9 +47,9 @@ class Preview:
 
 @dataclass(frozen=True, slots=True)
 class Summary:
-    """How many objects there are, and to how many of them each of these applies.
+    """The number of objects, and how many of them fall into each category.
 
-    :param objects_losing_data: the kinds and keys of those that `delete_data` counts, such as "Shop default/books"
+    :param objects_losing_data: the kinds and keys of the objects counted in `delete_data`, such as "Shop default/books"
     """
 
     objects: int
@@ -65,14 +65,15 @@ class Summary:
 
     @property
     def exit_code(self) -> int:
-        """That of ``kubectl diff``: 0 without changes, 1 with changes, 2 after an error."""
+        """The exit code, as in ``kubectl diff``: 0 without changes, 1 with changes, 2 after an error."""
         return 2 if self.refused or self.not_previewed else int(self.change > 0)
 
 
 def with_later_reconcile(first: Preview, later: Preview) -> Preview:
-    """Return `first` with what only a later reconcile would do, which sees the status that `first` has left.
+    """Return `first`, extended by the changes that only the `later` reconcile would make.
 
-    Nothing has been stored, so the later reconcile repeats the changes of the first. It may generate other values.
+    The later reconcile sees the status that the first one produced. Because nothing has been stored, it also repeats
+    the changes of the first reconcile. Generated values may differ in the repetition, so values are not compared.
     """
 
     def outline(change: Change) -> Change:
@@ -89,8 +90,8 @@ def with_later_reconcile(first: Preview, later: Preview) -> Preview:
 def summarize(previews: Sequence[Preview]) -> Summary:
     """Count the objects."""
 
-    def count(*wanted: str) -> int:
-        return sum(not _words(each.changes).isdisjoint(wanted) for each in previews)
+    def count(*words: str) -> int:
+        return sum(not _words(each.changes).isdisjoint(words) for each in previews)
 
     losing_data = [each for each in previews if Effect.DELETE_DATA in _words(each.changes)]
     return Summary(
@@ -108,7 +109,7 @@ def summarize(previews: Sequence[Preview]) -> Summary:
 
 
 def by_harm(previews: Sequence[Preview]) -> list[Preview]:
-    """Sort the objects, and the changes of each, so that the most harmful come first. Equal ones keep their order."""
+    """Sort the objects, and the changes of each object, so that the most harmful come first. The sort is stable."""
 
     def rank(words: set[str]) -> int:
         return next((index for index, word in enumerate(_HARM) if word in words), len(_HARM))
@@ -123,7 +124,7 @@ def by_harm(previews: Sequence[Preview]) -> list[Preview]:
 
 
 def group(previews: Sequence[Preview]) -> list[list[Preview]]:
-    """Return the objects that have something to show. Those of a group differ only in their names and namespaces."""
+    """Group the previews that have changes or an error. Previews in a group differ only in name and namespace."""
     groups: dict[tuple[str, str], list[Preview]] = {}
     for each in previews:
         if each.changes or each.error:

@@ -1,4 +1,4 @@
-"""Reconciles each object of a manager as a dry run. The manager itself is not run, only its caches."""
+"""Reconciles each object of a manager as a dry run. Only the manager's caches are started, not the manager itself."""
 
 from __future__ import annotations
 
@@ -34,9 +34,11 @@ from pysedna.controller.reconciler.reconciler import ObjectReconciler
 from pysedna.controller.tasks import ObjectTasks
 
 _SYNC_SECONDS = 120.0
-_RECONCILE_SECONDS = 60.0  # a function that waits for one of its writes to take effect would never return
-_HANG_SECONDS = _RECONCILE_SECONDS + 5  # for a function that sends no request, and so does not notice its deadline
-_FURTHER_RECONCILES = 3  # a status with a timestamp never stops changing
+# The timeout of a reconcile. Without it, a function that waits for a dry-run write to take effect would never return.
+_RECONCILE_SECONDS = 60.0
+# When we stop waiting for a function that sends no requests, and therefore never notices its timeout.
+_HANG_SECONDS = _RECONCILE_SECONDS + 5
+_FURTHER_RECONCILES = 3  # the limit on repeated reconciles, because a status with a timestamp never stops changing
 _OPTED_OUT = "manages rejects it, so it is finalized and its children are pruned"
 _EVENTS = (("", "Event"), ("events.k8s.io", "Event"))
 
@@ -50,7 +52,7 @@ class Target:
     controllers: list[Controller]
 
     def matches(self, argument: str) -> bool:
-        """Whether an argument such as "shop/books" or "shops.example.com/books" names the object."""
+        """Return whether a command-line argument such as "shop/books" or "shops.example.com/books" is this object."""
         kind, _, name = argument.partition("/")
         names = {self.info.kind.lower(), self.info.plural, *self.info.short_names}
         return name == self.obj.name and kind.lower().removesuffix(f".{self.info.group}") in names
@@ -93,17 +95,18 @@ class Runner:
             yield sorted(found.values(), key=lambda target: (target.info.kind, target.obj.key))
 
     def start(self, source: str) -> Preview:
-        """Return what the import of `source`, its setup and its lifespans would do. Call it before `preview`."""
+        """Return what the import of `source`, its setup and its lifespans would do. Call this before `preview`."""
         recording = self._dry_run.recording
         return self._with_recording(Preview("Module", "", source), recording, recording.secrets.redactor())
 
     def preview(self, target: Target) -> Preview:
-        """Reconcile one object. What its functions raise becomes the error of the result.
+        """Reconcile one object as a dry run. An exception from its functions becomes the `error` of the result.
 
-        A function may note a step in the status, and act on it in its next reconcile. So if the status changes, the
+        A function may record a step in the status, and act on it in its next reconcile. So if the status changes, the
         object is reconciled again with the new status, to see whether that leads to other changes.
 
-        :raises ControllerError: a function hangs. Do not go on, or its later writes would be shown for other objects
+        :raises ControllerError: a function hangs. The caller must not preview further objects, because the hanging
+            function's later writes would be attributed to them
         """
         result, status = self._try(target, None)
         for _ in range(_FURTHER_RECONCILES):
@@ -114,15 +117,18 @@ class Runner:
         return result
 
     def other_names(self, targets: Sequence[Target]) -> list[str]:
-        """Return the reconcilers whose names are on the children of objects that have no child with one of ours."""
-        self._dry_run.recording = Recording()  # or the lists would include the children that were only previewed
+        """Return the names of other reconcilers that appear in the tracking labels of the targets' children.
+
+        A target is skipped if any of its children is labelled with the name of one of this manager's controllers.
+        """
+        self._dry_run.recording = Recording()  # otherwise the lists would include children that were only previewed
         names: dict[str, set[str]] = {target.obj.uid: set() for target in targets}
         ours = {each.name for each in self._controllers}
         for controller in self._controllers:
             for cache in controller.caches[1:] if isinstance(controller.reconciler, ObjectReconciler) else ():
                 resource = self._manager.client.resource(cache.kind)
                 for namespace in cache.informer.namespaces or [None]:
-                    with suppress(ApiError, ValueError):  # this only explains the result, so it may be incomplete
+                    with suppress(ApiError, ValueError):  # the names only explain the preview, so some may be missing
                         for child in resource.iterate(
                             namespace=namespace, label_selector=tracking.CONTROLLER, metadata_only=True
                         ):
@@ -137,7 +143,7 @@ class Runner:
         trial = Trial(target.obj, recording, status)
         errors = [self._run(trial, controller) for controller in target.controllers]
         result = Preview(target.info.kind, *target.obj.key, is_paused(target.obj), error=next(filter(None, errors), ""))
-        # The name of a child is no secret, even if a Secret has it as a host name.
+        # Do not redact the names of children, even if a Secret contains one as a host name.
         public = {child.key.name for each in trial.children for child in each.outcomes}
         redact = recording.secrets.redactor(public=public)
         result = self._with_recording(result, recording, redact, ChildId.of(target.obj))
@@ -146,7 +152,7 @@ class Runner:
         return replace(result, changes=(*opt_out, *result.changes, *unwritten)), trial.next_status
 
     def _run(self, trial: Trial, controller: Controller) -> str:
-        """Call the function of one controller. Return why the object is not previewed, or ""."""
+        """Call the function of one controller. Return why the object is not previewed, or "" if it is."""
         attempt = self._attempt(controller)
         try:
             error = _start(partial(trial.reconcile, controller, attempt)).exception(_HANG_SECONDS)
@@ -160,15 +166,16 @@ class Runner:
         if error is None:
             return ""
         for children in trial.children:
-            if children.has_failed_with(error):  # the error is shown with its child
+            if children.has_failed_with(error):  # the preview shows this error next to the child that caused it
                 return "" if children.is_complete else "the function stopped at a refused child, before it named all"
         return _describe(error)
 
     def _with_recording(
         self, preview: Preview, recording: Recording, redact: Redact, owner: ChildId | None = None
     ) -> Preview:
-        """Return `preview` with the changes and the refusals of `recording`. `owner` is the reconciled object."""
-        self._dry_run.recording = Recording(secrets=recording.secrets)  # read the pods as they are stored
+        """Return `preview` with the changes and blocked actions of `recording`. `owner` is the reconciled object."""
+        # Switch to an empty recording, so that the reads below return the pods as they are stored.
+        self._dry_run.recording = Recording(secrets=recording.secrets)
         changes, error = [], f"it tried to {recording.refusals[0]}" if recording.refusals else preview.error
         for child, entry in [*recording.entries.items()]:
             if not _is_shown(child, entry):
@@ -211,7 +218,10 @@ def _reconciled_objects(controller: Controller) -> list[Object]:
 
 
 def _is_shown(child: ChildId, entry: RecordedObject) -> bool:
-    """Leave out Events, and the pods that are held only until their StatefulSet has been replaced."""
+    """Return whether the preview shows this change.
+
+    It omits Events, and pods that only get a temporary label while their StatefulSet is being replaced.
+    """
     is_held = child.kind == "Pod" and tracking.HELD_FOR in (entry.after or {}).get("metadata", {}).get("labels", {})
     return child[:2] not in _EVENTS and not is_held
 
@@ -231,7 +241,7 @@ def _start(function: Callable[[], object]) -> Future[object]:
 
 
 def _unwritten(children: ChildSet, recording: Recording, redact: Redact) -> Iterator[Change]:
-    """Yield the children that would stay as they are, although the function wants something else."""
+    """Yield a change for each child that would stay as it is, although its desired state is different."""
     for child, outcome in children.outcomes.items():
         if outcome.error is not None:
             yield refusal_of(child, recording.rejected.get(child), str(outcome.error), redact)

@@ -1,4 +1,4 @@
-"""`Trial`: one reconcile of one object as a dry run, and whether it has shown all that the operator would do."""
+"""`Trial`: reconciles one object once as a dry run, and checks whether the operator may do more than that shows."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ from pysedna.controller.reconciler.status_writer import status_of
 
 @dataclass(slots=True)
 class Trial:
-    """Calls the functions of the controllers of `obj`, and keeps what they leave besides their writes.
+    """Calls the function of each controller of `obj`, and collects the resulting children and status.
 
-    :param recording: gets the writes
-    :param given_status: what the functions see in place of the stored status
+    :param recording: the recording in which the functions' writes are collected
+    :param given_status: the status that the functions see instead of the stored status
     """
 
     obj: Object
@@ -36,7 +36,10 @@ class Trial:
     has_opted_out: bool = False
 
     def reconcile(self, controller: Controller, attempt: Attempt) -> None:
-        """Call the function of one controller. Raises what it raises, or ControllerError if more may follow."""
+        """Call the function of one controller, and let its exceptions propagate.
+
+        :raises ControllerError: the operator may do more than this dry run can show
+        """
         handler, obj = controller.reconciler, self.obj
         attempt.seen_secrets.add(controller.kind, obj)
         if obj.deletion_timestamp is not None:
@@ -44,12 +47,12 @@ class Trial:
                 raise ControllerError("it is being deleted, and a dry run does not finalize")
         elif isinstance(handler, ObjectReconciler):
             self._reconcile_object(handler, attempt)
-        elif is_paused(obj):  # such a function checks the annotation itself, and would do nothing
+        elif is_paused(obj):  # a plain controller's function checks the pause annotation itself, and would do nothing
             raise ControllerError(f"it is paused, and {controller.name} was not added with manager.reconciler")
         else:
             if inspect.isawaitable(result := handler(obj.key, attempt)):
                 attempt.run_coroutine(result, attempt)
-            # Such a function reads the object itself, so we cannot call it again with the new status.
+            # A plain controller's function reads the object itself, so we cannot call it again with the new status.
             before, after = self._written_status()
             if before != after:
                 raise ControllerError(f"{controller.name} changes the status, and may do more in its next reconcile")
@@ -67,7 +70,7 @@ class Trial:
             return
         seen = status_of(children.owner.obj)
         left = reconciliation.preview()
-        left = rebase(*self._written_status(), left)  # the function may have used the client instead
+        left = rebase(*self._written_status(), left)  # the function may also have written the status with the client
         if left != seen:
             self.next_status = rebase(seen, left, self.next_status or seen)
         _check_finished(children, owns_kinds=bool(handler.spec.owns))
@@ -80,12 +83,13 @@ class Trial:
 
 
 def _check_finished(children: ChildSet, *, owns_kinds: bool) -> None:
-    """Raise if a function that has returned may have more to do than we have seen."""
-    # With check=False, a failed deletion has not raised, and has no outcome.
+    """Raise if the function has returned, but may do more in a real run than the dry run has shown."""
+    # With check=False, a failed deletion raises no exception and is not listed in `outcomes`. Raise its error here.
     if errors := [error for error in children.failures.errors if not children.has_failed_with(error)]:
         raise errors[0]
     outcomes = children.outcomes.values()
-    # The operator leaves such a child alone for now. Its successor may have another template for the same pods.
+    # The operator leaves a terminating child alone, and creates it again later. The new child may have a different
+    # template for the same pods, which this dry run cannot show.
     if terminating := [each.id for each in outcomes if each.stored is not None and each.stored.deletion_timestamp]:
         raise ControllerError(f"{terminating[0]} is being deleted, and will be created again afterwards")
     if children.is_complete or not owns_kinds:

@@ -1,4 +1,4 @@
-"""Finds what a function has changed in an object, and makes the same changes to another state of it. Pure."""
+"""Pure functions that find what was changed in an object, and apply those changes to another version of the object."""
 
 from __future__ import annotations
 
@@ -18,7 +18,8 @@ def content_of(obj: Object) -> Json:
 def with_changes(stored: Any, before: Any, after: Any) -> Any:
     """Return `stored` with the changes that led from `before` to `after`.
 
-    `before` is `stored` as a model sees it. What the model does not know, or spells differently, stays as it is.
+    `before` is `stored` after a round trip through a model class. Fields that the model does not know, or that it
+    serializes differently, keep their values from `stored`.
     """
     if stored == before == after:
         return stored
@@ -46,9 +47,10 @@ def with_changes(stored: Any, before: Any, after: Any) -> Any:
 
 
 def rebase(base: Any, ours: Any, theirs: Any) -> Any:
-    """Return `theirs` with the changes that led from `base` to `ours`. Where both have changed a value, ours counts.
+    """Return `theirs` with the changes that led from `base` to `ours`. If both sides changed a value, `ours` wins.
 
-    None stands for an absent value. The items of a list are matched by their type, name or id, or else by their value.
+    None stands for an absent value. List items are matched by their field "type", "name" or "id". Items without such a
+    key are matched by their value.
     """
     if ours == base:
         return theirs
@@ -68,7 +70,7 @@ def _rebase_list(base: list[Any], ours: list[Any], theirs: list[Any]) -> list[An
         old, new, other = (_by_key(items, key) for items in (base, ours, theirs))
         if old is not None and new is not None and other is not None:
             changed = {name: item for name, item in new.items() if item != old.get(name)}
-            if key != "type":  # the fields of a condition belong together
+            if key != "type":  # conditions are keyed by type, and a condition is replaced whole instead of merged
                 changed = {name: rebase(old.get(name), item, other.get(name)) for name, item in changed.items()}
             merged = other | changed
             return [item for name, item in merged.items() if name in new or name not in old]
@@ -78,7 +80,10 @@ def _rebase_list(base: list[Any], ours: list[Any], theirs: list[Any]) -> list[An
 
 
 def _without(items: list[Any], others: list[Any]) -> list[Any]:
-    """Return `items` without one occurrence for each of `others`. A history may have the same item twice."""
+    """Return `items` with one occurrence removed for each item of `others`.
+
+    Duplicates matter, because a list such as a history may contain the same item twice.
+    """
     result = [*items]
     for other in others:
         if other in result:
@@ -87,7 +92,7 @@ def _without(items: list[Any], others: list[Any]) -> list[Any]:
 
 
 def _by_key(items: list[Any], key: str) -> dict[str, Any] | None:
-    """Return the items by their value for `key`; None unless each has a different one."""
+    """Return the items indexed by their field `key`, or None unless every item has a unique string in that field."""
     keyed = {item[key]: item for item in items if isinstance(item, dict) and isinstance(item.get(key), str)}
     return keyed if len(keyed) == len(items) else None
 

@@ -23,7 +23,7 @@ def set_condition(
     observed_generation: int | None = None,
     now: str,
 ) -> list[dict[str, Any]]:
-    """Return a copy of `conditions` in which the condition `type` is set. The others keep their order.
+    """Return a copy of `conditions` in which the condition `type` is set. The other conditions keep their order.
 
     As with apimachinery's ``meta.SetStatusCondition``, setting the same condition again changes nothing:
 
@@ -34,10 +34,10 @@ def set_condition(
     :param conditions: the current status.conditions, as dicts or models; None if there are none
     :param type: a CamelCase name, such as "Ready"
     :param status: a bool is written as "True" or "False"
-    :param reason: a CamelCase word for programs
-    :param message: a sentence for people; credentials are removed from it (`informers.redaction`)
+    :param reason: a machine-readable CamelCase word
+    :param message: a human-readable sentence. Credentials are removed from it (see `informers.redaction`)
     :param observed_generation: the metadata.generation that the condition is based on
-    :param now: from `rfc3339`; becomes lastTransitionTime if the status changes
+    :param now: the current time, formatted with `rfc3339`. It becomes the lastTransitionTime if the status changes
     """
     text = str(status) if isinstance(status, bool) else status
     fresh: dict[str, Any] = {"type": type, "status": text, "reason": reason, "message": message_of(message)}

@@ -1,8 +1,9 @@
 """Owner references, finalizers, and the functions that write child objects.
 
 Owners are matched by API group and kind, not by version, so children keep their owner when its API gets a new version.
-An object is deleted with its owner, so an existing object gets a new owner only with `adopt=True`, and never a new
-controller in place of another one.
+
+An object is deleted together with its owner, so taking ownership of an existing object is dangerous. These functions
+give an existing object a new owner only with `adopt=True`, and they never replace another controller.
 """
 
 from __future__ import annotations
@@ -39,11 +40,11 @@ OperationResult = Literal["created", "updated", "unchanged"]
 def owner_reference(owner: ObjectLike, *, controller: bool = True, block_owner_deletion: bool = True) -> dict[str, Any]:
     """Return the entry for `metadata.ownerReferences` that makes an object a child of `owner`.
 
-    It does not see the child, so it checks nothing about it. Prefer `Context.apply_children`, `create_or_update` or
-    `set_controller_reference`.
+    This function does not receive the child, so it cannot check that the child may have this owner. Prefer
+    `Context.apply_children`, `create_or_update` or `set_controller_reference`.
 
-    :param owner: as read from the server or a cache
-    :param controller: whether the owner manages the child; only one owner can
+    :param owner: an object that was read from the server or a cache
+    :param controller: whether the owner is the controller of the child. A child can have only one controller
     :param block_owner_deletion: whether a foreground deletion of the owner waits for the child
     :raises ValueError: `owner` has no apiVersion, kind, name or uid
     """
@@ -57,17 +58,17 @@ def owner_reference(owner: ObjectLike, *, controller: bool = True, block_owner_d
 
 @checked
 def set_controller_reference(child: ObjectLike, owner: ObjectLike, *, adopt: bool = False) -> None:
-    """Make `owner` the controller of `child`, and keep its other owners. Sends no request.
+    """Make `owner` the controller of `child`, and keep the child's other owners. No request is sent.
 
-    The checks are those of controller-runtime's ``SetControllerReference``. As there, a reference with the group, kind
-    and name of `owner` is replaced, whatever its uid.
+    This function makes the same checks as controller-runtime's ``SetControllerReference``. It also replaces an existing
+    reference that has the group, kind and name of `owner`, even if the uid differs, as controller-runtime does.
 
-    :param child: a new object, or a copy of a stored one (which has a uid), as a dict or a model; changed in
-        place
+    :param child: a dict or a model, which is changed in place. It is either a new object, or a copy of a stored object
+        (recognized by its uid)
     :param owner: an object that was read from the server or a cache
-    :param adopt: whether to take a stored object that has no controller
-    :raises OwnershipConflict: `child` has another controller, or would have to be adopted
-    :raises ValueError: `owner` has no uid, or is in a namespace that is not that of `child`
+    :param adopt: whether to adopt a stored object that has no controller
+    :raises OwnershipConflict: `child` has another controller, or would have to be adopted while `adopt` is False
+    :raises ValueError: `owner` has no uid, or is namespaced and `child` is not in the same namespace
     :raises TypeError: `child` cannot be changed, or its class has no field for owner references
     """
     owner = as_object(owner, "owner")
@@ -98,16 +99,16 @@ def _set_controller(child: Mapping[str, Any], owner: Object, *, adopt: bool) -> 
     child["metadata"]["ownerReferences"] = references if ours in references else [*references, ours]
 
 
-def _check_owner(child: Mapping[str, Any], wanted: Mapping[str, Any], *, adopt: bool) -> None:
-    """Raise OwnershipConflict unless `child` may get the reference `wanted`."""
-    present, owner = _references(child), f"{wanted.get('kind')} {wanted.get('name')}"
+def _check_owner(child: Mapping[str, Any], desired: Mapping[str, Any], *, adopt: bool) -> None:
+    """Raise OwnershipConflict unless `child` may get the owner reference `desired`."""
+    present, owner = _references(child), f"{desired.get('kind')} {desired.get('name')}"
     for other in present:
-        if wanted.get("controller") and other.get("controller") and not _is_same_owner(other, wanted):
+        if desired.get("controller") and other.get("controller") and not _is_same_owner(other, desired):
             raise OwnershipConflict(
                 f"{owner} cannot control {_describe(child)}: it is already controlled by "
                 f"{other['kind']} {other['name']} ({other['apiVersion']}); use another name"
             )
-    if not adopt and not any(_is_same_owner(other, wanted) for other in present):
+    if not adopt and not any(_is_same_owner(other, desired) for other in present):
         raise OwnershipConflict(
             f"{_describe(child)} already exists and does not belong to {owner}: "
             "use another name, or pass adopt=True to take it over, which overwrites it and deletes it with its owner"
@@ -138,13 +139,16 @@ def create_or_update(
     owner: ObjectLike | None = None,
     adopt: bool = False,
 ) -> tuple[ModelT, OperationResult]:
-    """Create an object or update the existing one; returns the stored object and what was done.
+    """Create an object or update the existing object, and return the stored object and what was done.
 
-    A resource of `Context.client` is read from the controller's cache if possible, see `Context.get`; if that turns
-    out to be stale, from the server. It writes only if `mutate` changed something, and the outcome is "updated" only if
-    the server stored a change. It follows controller-runtime's ``CreateOrUpdate``.
+    This function follows controller-runtime's ``CreateOrUpdate``. An existing object is written only if `mutate` has
+    changed something, and the outcome is "updated" only if the server has stored a change.
 
-    Without `owner`, the owner references that `desired` has or `mutate` sets are checked against the existing object.
+    If `resource` comes from `Context.client`, the object is read from the controller's cache if possible (see
+    `Context.get`). If the cached object turns out to be stale, the object is read again from the server.
+
+    If you pass no `owner`, the ownership checks apply to the owner references in `desired` and to those that `mutate`
+    sets. Each of these references is checked against the existing object.
 
     >>> from pysedna.testing import FakeClient
     >>> maps = FakeClient().resource("v1", "ConfigMap")
@@ -156,16 +160,18 @@ def create_or_update(
     unchanged
     updated
 
-    :param resource: the kind of the object; in a reconcile, from `context.client`
-    :param desired: names the object (metadata.name and namespace), and is the template for a new one
-    :param mutate: changes a dict in place, a copy of the stored object or else of `desired`; must be idempotent. It
-        gets a dict from the resource of a model class too, because a model would lose the fields that its class lacks
+    :param resource: the resource of the object's kind. In a reconcile, get it from `context.client`
+    :param desired: identifies the object by metadata.name and metadata.namespace, and is the template for a new object
+    :param mutate: an idempotent function that changes a dict in place. The dict is a copy of the stored object, or a
+        copy of `desired` if the object does not exist. The function receives a dict even if `resource` has a model
+        class, because a model would drop the fields that its class does not declare
     :param owner: becomes the controller of the object, see `set_controller_reference`
     :param adopt: whether an existing object may get a new owner
-    :raises OwnershipConflict: the object has another controller, or would have to be adopted
-    :raises ValueError: `owner` has no uid, or is in a namespace that is not that of the object
+    :raises OwnershipConflict: the object has another controller, or would have to be adopted while `adopt` is False
+    :raises ValueError: `owner` has no uid, or is namespaced and the object is not in the same namespace
     :raises TypeError: `mutate` returned a new object
-    :raises ConflictError: or AlreadyExistsError, after a concurrent write; let the reconcile be retried
+    :raises ConflictError: another client wrote the object concurrently. A concurrent creation raises
+        AlreadyExistsError instead. In both cases, let the reconcile fail so that it is retried
     """
     metadata = as_mapping(desired).get("metadata")
     expect(isinstance(metadata, Mapping) and metadata.get("name"), "desired", "an object with a metadata.name", desired)
@@ -214,7 +220,8 @@ def _write(
             _check_owner(current, reference, adopt=adopt)
     if draft == current.to_dict():
         return current, "unchanged"
-    # `mutate` may have replaced the metadata, but the write must replace the version that was checked.
+    # `mutate` may have replaced the metadata. Restore the resourceVersion, so that the write succeeds only on the
+    # version whose ownership we have checked.
     draft["metadata"]["resourceVersion"] = current.resource_version
     stored = resource.replace(draft)
     return stored, "unchanged" if stored.resource_version == current.resource_version else "updated"
@@ -222,18 +229,18 @@ def _write(
 
 @checked
 def add_finalizer(resource: Resource[ModelT], obj: ObjectLike, finalizer: str) -> ModelT:
-    """Add the finalizer to `obj` if it is missing; returns the current object.
+    """Add the finalizer to `obj` if it is missing, and return the current object.
 
     A deleted object stays, with a `deletion_timestamp`, until its last finalizer is removed. So add the finalizer
     before you create anything that needs cleaning up. When the timestamp appears, clean up and then call
-    `remove_finalizer`. The cleanup may be repeated after a crash, and the object cannot disappear while the controller
-    is down.
+    `remove_finalizer`. The finalizer keeps the object from disappearing while the controller is down. After a crash,
+    the cleanup may run again.
 
-    Unlike controller-runtime's ``AddFinalizer``, it sends the patch itself. The server rejects new finalizers on an
-    object that is being deleted.
+    Unlike controller-runtime's ``AddFinalizer``, this function sends the patch to the server. The server rejects new
+    finalizers on an object that is being deleted.
 
-    :param resource: the kind of the object; in a reconcile, from `context.client`
-    :param obj: as read from the server or a cache
+    :param resource: the resource of the object's kind. In a reconcile, get it from `context.client`
+    :param obj: an object that was read from the server or a cache
     :param finalizer: a name with a domain, such as "example.com/cleanup"
     :raises ConflictError: the object has changed since it was read; let the reconcile be retried
     :raises ValueError: `obj` has no resourceVersion, or `finalizer` is empty
@@ -246,12 +253,13 @@ def add_finalizer(resource: Resource[ModelT], obj: ObjectLike, finalizer: str) -
 
 @checked
 def remove_finalizer(resource: Resource[ModelT], obj: ObjectLike, finalizer: str) -> ModelT | None:
-    """Remove the finalizer from `obj`; returns the current object, or None if it no longer exists.
+    """Remove the finalizer from `obj`, and return the current object, or None if it no longer exists.
 
-    Call it after the cleanup has succeeded, see `add_finalizer`. It sends one patch if needed.
+    Call this function after the cleanup has succeeded (see `add_finalizer`). It sends one patch if `obj` has the
+    finalizer.
 
-    :param resource: the kind of the object; in a reconcile, from `context.client`
-    :param obj: as read from the server or a cache
+    :param resource: the resource of the object's kind. In a reconcile, get it from `context.client`
+    :param obj: an object that was read from the server or a cache
     :param finalizer: a name with a domain, such as "example.com/cleanup"
     :raises ConflictError: the object has changed since it was read; let the reconcile be retried
     :raises ValueError: `obj` has no resourceVersion, or `finalizer` is empty
@@ -266,12 +274,15 @@ def remove_finalizer(resource: Resource[ModelT], obj: ObjectLike, finalizer: str
 
 
 def _write_finalizers(resource: Resource[ModelT], obj: Object, finalizers: list[str]) -> ModelT:
-    """Set the finalizers of this version of `obj`. Raises ConflictError."""
+    """Set the finalizers of `obj`. Raise ConflictError if the object has changed since it was read."""
     return resource.patch(obj.key, {"metadata": {"resourceVersion": obj.resource_version, "finalizers": finalizers}})
 
 
 def write_checked(resource: Resource, key: ObjectKey, known: Object | None, write: Callable[[Object | None], T]) -> T:
-    """Call `write` with the `known` state of an object; if that was stale, with the live one. None means absent."""
+    """Call `write` with the `known` state of an object, and retry with the live state if that state was stale.
+
+    A state of None means that the object does not exist.
+    """
     for _ in range(_RETRIES):
         stale = (ConflictError,) if known is None else (ConflictError, NotFoundError)
         with suppress(*stale):
@@ -281,10 +292,10 @@ def write_checked(resource: Resource, key: ObjectKey, known: Object | None, writ
 
 
 def _with_all_finalizers(obj: ObjectLike, finalizer: str) -> Object:
-    """Check the arguments of a change of finalizers, and return `obj` as an `Object`.
+    """Validate the arguments of `add_finalizer` or `remove_finalizer`, and return `obj` as an `Object`.
 
-    The patch replaces the whole list. If `obj` did not show the list of one version, the finalizers of other
-    controllers would be removed.
+    The patch replaces the whole list of finalizers. So `obj` must have a resourceVersion and the complete list of that
+    version. Otherwise the patch would remove the finalizers of other controllers.
     """
     if not finalizer:
         raise ValueError('finalizer: expected a name such as "example.com/cleanup", got ""')

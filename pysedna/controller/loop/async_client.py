@@ -1,4 +1,4 @@
-"""`AsyncClient`: a client whose requests are awaited. Each of them runs on a thread."""
+"""`AsyncClient`: a client whose methods are coroutines. Each request runs on a thread."""
 
 from __future__ import annotations
 
@@ -20,13 +20,16 @@ T = TypeVar("T")
 _WAIT_SECONDS = 2.0
 
 awaiting_stack: ContextVar[list[tuple[FrameType, int]] | None] = ContextVar("awaiting_stack", default=None)
-"""The frames and lines that await the call on this thread. Recorded only after a tool has set it to a list."""
+"""The stack, as (frame, line number) pairs, of the coroutine that awaits the request running on this thread.
+
+The stack is recorded only after a test tool has set this variable to a list.
+"""
 
 
 class AsyncClient:
-    """The client for `async` reconciles; get it from `Context.async_client`.
+    """The client for `async` reconciles. Get it from `Context.async_client`.
 
-    :param client: sends the requests
+    :param client: the synchronous client that sends the requests
     """
 
     def __init__(self, client: Client) -> None:
@@ -45,9 +48,9 @@ class AsyncClient:
     def resource(self, api_version: Kind | str, kind: str | None = None) -> AsyncResource[Any]:
         """Like `informers.Client.resource`, but returns an `AsyncResource`.
 
-        :param api_version: such as "apps/v1"; or the API version and the kind as a pair; or a model class (see
-            `informers.kind_of`), whose instances are then returned instead of `Object`s
-        :param kind: such as "Deployment"; omit it after a pair or a class
+        :param api_version: an API version such as "apps/v1", an (api_version, kind) pair, or a model class (see
+            `informers.kind_of`). With a model class, the resource returns instances of that class instead of `Object`s
+        :param kind: a kind such as "Deployment". Omit it if `api_version` is a pair or a class
         """
         return AsyncResource(self._client.resource(api_version, kind))  # type: ignore[arg-type]  # the same overloads
 
@@ -55,13 +58,13 @@ class AsyncClient:
 class AsyncResource(Generic[ModelT]):
     """An `informers.Resource` whose methods are coroutines.
 
-    `get`, `list`, `create`, `replace`, `patch`, `apply`, `delete` and `delete_collection` have the parameters, results
-    and errors of `informers.Resource`, also for type checkers.
+    `get`, `list`, `create`, `replace`, `patch`, `apply`, `delete` and `delete_collection` have the same parameters,
+    results and errors as the methods of `informers.Resource`. Type checkers see the same signatures too.
 
-    A cancelled coroutine does not wait for its request. A write may still be applied then, and the next reconcile of
-    the same key waits for it.
+    If a coroutine is cancelled, it ends without waiting for its request, so the server may still apply a write. The
+    next reconcile of the same key does not start until that request has returned.
 
-    :param resource: sends the requests
+    :param resource: the synchronous resource that sends the requests
     """
 
     def __init__(self, resource: Resource[ModelT]) -> None:
@@ -87,7 +90,9 @@ class AsyncResource(Generic[ModelT]):
         """
         if timeout is not None:
             return await self._wait_until(key, predicate, timeout)
-        while True:  # in short waits, because the manager stops only when the thread of a cancelled call has ended
+        # Wait in short steps. A cancelled call keeps its thread until the step ends, and the manager cannot stop
+        # before that thread is free.
+        while True:
             with suppress(Timeout):
                 return await self._wait_until(key, predicate, _WAIT_SECONDS)
 
@@ -97,7 +102,7 @@ def on_thread(function: Callable[P, T]) -> Callable[P, Coroutine[Any, Any, T]]:
 
     @wraps(function)
     async def call(*args: P.args, **kwargs: P.kwargs) -> T:
-        import asyncio  # here, because few controllers need it
+        import asyncio  # imported lazily, because few controllers need asyncio
 
         if awaiting_stack.get() is not None:
             awaiting_stack.set([*traceback.walk_stack(inspect.currentframe())])

@@ -1,10 +1,11 @@
-"""`Attempt`: what a controller provides for one reconcile. `Context` is the part of it that users see.
+"""`Attempt`: everything that a controller provides for one reconcile. Users see a part of it through `Context`.
 
-An attempt wraps the manager's client in a `GuardedBackend`, which keeps three promises:
+An attempt wraps the manager's client in a `GuardedBackend`, which guarantees three things:
 
-- No request outlasts the reconcile's deadline, and none is sent once the manager no longer leads. See `Guard`.
-- The controller learns of each write, so that the key's next reconcile can wait until the caches show the write.
-- When the reconcile has ended, none of its writes is still under way. See `Attempt.close`.
+- No request outlasts the reconcile's deadline, and no request is sent after the manager has lost the leadership. See
+  `Guard`.
+- Each write is reported to the controller, so that the key's next reconcile can wait until the caches show the write.
+- When the reconcile has ended, none of its writes is still in flight. See `Attempt.close`.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ Log = logging.Logger | logging.LoggerAdapter[Any]
 
 
 class ReconcileLog(logging.LoggerAdapter[logging.Logger]):
-    """The log of one reconcile: adds the controller and the key to each message, and to the record as attributes."""
+    """The logger of one reconcile. Adds the controller name and the key to each message and to each log record."""
 
     def __init__(self, logger: logging.Logger, controller: str, key: ObjectKey, reconcile_id: str) -> None:
         super().__init__(logger, {"controller": controller, "key": str(key), "reconcile_id": reconcile_id})
@@ -51,14 +52,14 @@ def _no_event_loop(awaitable: Awaitable[object], attempt: Attempt) -> object:
 
 @dataclass(eq=False)
 class Attempt:
-    """One reconcile of a key. The attributes that `Context` has too are described there.
+    """One reconcile of a key. See `Context` for the attributes that the two classes share.
 
-    :param unguarded: the manager's client
+    :param unguarded: the manager's client, without the deadline and leadership checks
     :param on_write: called after each write of a single object
-    :param caches: those of the controller; without them, all reads go to the server
+    :param caches: the controller's caches. If there are none, all reads go to the server
     :param run_all: sends requests that do not depend on each other
     :param run_coroutine: blocks until a coroutine has ended on the manager's event loop, and returns its result
-    :param lifespans: the values of those that are open
+    :param lifespans: the value of each open lifespan
     """
 
     unguarded: Client
@@ -79,7 +80,7 @@ class Attempt:
 
     def __post_init__(self) -> None:
         self.resync_within = math.inf
-        """Seconds until the key is due again. Unlike a `requeue_after`, the next reconcile cancels it."""
+        """Seconds after which the key is reconciled again. Unlike `requeue_after`, an earlier reconcile cancels it."""
         self._guard = Guard(self.clock, self.deadline, self.gate, self.log)
         self._writes = WritesInFlight()
         self.reader = CachedReader(self.caches, self.unguarded)
@@ -91,7 +92,7 @@ class Attempt:
         return self._client_with(self._guard)
 
     def client_for(self, seconds: float) -> Client:
-        """Return a client that has at least `seconds` left, so that a reconcile can report its own timeout."""
+        """Return a client whose deadline is at least `seconds` away, so that a timed-out reconcile can be reported."""
         if self.deadline is None:
             return self.client
         return self._client_with(self._guard._replace(deadline=max(self.deadline, self.clock.now() + seconds)))
@@ -102,9 +103,10 @@ class Attempt:
         )
 
     def close(self) -> None:
-        """Refuse further writes, and block until those under way have returned. Called after the reconcile.
+        """Reject further writes, and block until the writes in flight have returned. Called after the reconcile.
 
-        A cancelled coroutine may leave a write behind on a thread. The next reconcile of the key must not overtake it.
+        A write of a cancelled coroutine may still be running on a thread. It must finish before the next reconcile of
+        the key starts.
         """
         self._writes.close()
 
@@ -113,7 +115,10 @@ class Attempt:
         return self._guard.remaining()
 
     def check(self) -> None:
-        """See `Context.check`. The client ignores that the manager is stopping, so a reconcile can finish its work."""
+        """See `Context.check`.
+
+        Unlike this method, the client does not raise while the manager is stopping, so a reconcile can finish its work.
+        """
         if self.stop.is_set():
             raise Cancelled("the manager is stopping")
         self._guard.check_may_act()

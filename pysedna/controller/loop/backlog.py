@@ -1,8 +1,9 @@
 """`Backlog`: holds back the keys of unchanged objects while a controller starts.
 
-At a start, each watch delivers one initial event for every cached object, which takes seconds for large caches. An
-object that was edited while the operator was down should not wait for that. But if every key were reconciled at its
-first event, the initial event of each child would cause one more reconcile. So only urgent keys are queued at once.
+When a controller starts, each watch delivers one initial event for every cached object, which takes seconds for large
+caches. If every key were reconciled at its first event, the initial event of each child would cause one more reconcile.
+But an object that was edited while the operator was down should not have to wait for all initial events. So urgent keys
+(those with priority 0 or higher) are queued at once, and the other keys after the last initial event.
 """
 
 from __future__ import annotations
@@ -14,15 +15,18 @@ from workqueue import WorkQueue
 
 
 class Backlog:
-    """Takes the keys of initial events. All watches must be registered before any key is reconciled. Thread-safe."""
+    """Collects the keys of initial events. Thread-safe.
+
+    All watches must be registered before any key is reconciled.
+    """
 
     def __init__(self, queue: WorkQueue[ObjectKey]) -> None:
         self._queue = queue
         self._lock = threading.Lock()
-        self._priorities: dict[ObjectKey, int] | None = {}  # the highest for each key; None after `release`
+        self._priorities: dict[ObjectKey, int] | None = {}  # the highest priority of each key; None after `release`
 
     def add(self, key: ObjectKey, priority: int) -> None:
-        """Queue a key now if it has the priority of a change, and otherwise when `release` is called."""
+        """Queue a key now if its priority is 0 or higher. Otherwise hold it back until `release` is called."""
         with self._lock:
             if self._priorities is not None:
                 self._priorities[key] = max(priority, self._priorities.get(key, priority))
@@ -31,7 +35,10 @@ class Backlog:
         self._queue.add(key, priority=priority)
 
     def release(self) -> None:
-        """Queue the keys that were held back. An urgent key is left out, because its reconcile sees all caches."""
+        """Queue the keys that were held back.
+
+        A key that was already queued as urgent is not queued again, because that reconcile reads from synced caches.
+        """
         with self._lock:
             priorities, self._priorities = self._priorities or {}, None
         for key, priority in sorted(priorities.items(), key=lambda item: -item[1]):

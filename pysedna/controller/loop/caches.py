@@ -1,7 +1,7 @@
-"""The caches of one controller: when it can start, and which reads they can answer.
+"""The caches of one controller. They decide when the controller can start, and which reads need no request.
 
-A cache answers only what it knows. That it lacks an object proves nothing if it has not synced, has a selector, covers
-other namespaces, or could not read some object. The server has to be asked then.
+An object that is missing from a cache may still exist: the cache may not have synced, may have a selector, may cover
+other namespaces, or may have failed to read some object. In those cases the read has to go to the server.
 """
 
 from __future__ import annotations
@@ -32,7 +32,8 @@ from pysedna.controller.loop.watches import CacheOptions
 if TYPE_CHECKING:
     from informers import Client, Resource
 
-_NOTED_KEYS = 1000  # further reads are noted only by their kind, because a task may read new objects for months
+# A task may read new objects for months. To bound memory, only the kind is recorded for reads beyond this number.
+_NOTED_KEYS = 1000
 
 
 @dataclass(frozen=True)
@@ -44,54 +45,67 @@ class Cache:
     informer: SharedInformer
 
     def is_absent(self) -> bool:
-        """Whether the kind is optional, and the server does not serve it."""
+        """Return whether the kind is optional and the server does not serve it."""
         return self.options.optional and self.is_unserved()
 
     def is_unserved(self) -> bool:
-        """Whether the server has answered that it does not serve the kind."""
+        """Return whether the server has answered that it does not serve the kind."""
         return all(source.failure == FailureKind.NOT_FOUND.value for source in self.informer.status().sources)
 
     def is_ready(self) -> bool:
-        """Whether the cache has synced and is not older than the election, apart from forbidden namespaces."""
+        """Return whether the cache has synced and has caught up since the leader election.
+
+        Namespaces that the controller is forbidden to read are ignored.
+        """
         if self.informer.is_current():
             return True
         allowed = self._allowed_namespaces()
         return bool(allowed) and all(map(self.informer.is_current, allowed))
 
     def _allowed_namespaces(self) -> list[str]:
-        """Return the namespaces of the cache, without those that cannot become current because they are forbidden."""
+        """Return the namespaces of the cache, except those that are out of date and that we are forbidden to read."""
         informer = self.informer
         sources = zip(informer.namespaces, informer.status().sources, strict=False)
         forbidden = FailureKind.FORBIDDEN.value
         return [name for name, source in sources if source.failure != forbidden or informer.is_current(name)]
 
     def holds_back(self, key: ObjectKey) -> bool:
-        """Whether `key` has to wait for this cache: for its own namespace if that is cached, or else for all."""
+        """Return whether the reconcile of `key` has to wait until this cache is current.
+
+        If the cache lists the key's namespace separately, only that namespace has to be current. Otherwise the whole
+        cache has to be.
+        """
         return not (self.informer.is_current() or self.informer.is_current(key.namespace) or self.is_absent())
 
     def has(self, key: ObjectKey) -> bool:
-        """Whether the object is cached right now. Unlike a read in a reconcile, it does not wait for a sync."""
+        """Return whether the object is cached right now, without waiting for a sync as a read in a reconcile would."""
         return contextvars.Context().run(self.get, key) is not None
 
     def get(self, key: ObjectKey) -> Object | None:
-        """Return the cached object. A queue may hold any key, so one that no such object can have is no error here."""
+        """Return the cached object, or None.
+
+        A key that is invalid for this kind also returns None instead of raising, because a queue may hold any key.
+        """
         try:
             return self.informer.lister.get(key)
         except (InvalidNameError, ScopeError):
             return None
 
     def covers(self, key: ObjectKey) -> bool:
-        """Whether `key` is in one of the namespaces of the cache, or is cluster-scoped."""
+        """Return whether `key` is cluster-scoped or is in one of the namespaces of the cache."""
         namespaces = self.informer.namespaces
         return not (key.namespace and namespaces) or key.namespace in namespaces
 
     def selects(self, obj: Object) -> bool:
-        """Whether `obj` matches the selectors of the cache."""
+        """Return whether `obj` matches the selectors of the cache."""
         labels = self.label_selector
         return (labels.empty or labels.matches(obj.labels)) and self._fields.matches(obj)
 
     def has_all(self, namespace: str | None, selector: LabelSelector | None = None) -> bool:
-        """Whether the cache has every object of `namespace` that matches `selector`. None means any, for both."""
+        """Return whether the cache has every object in `namespace` that matches `selector`.
+
+        A `namespace` of None means all namespaces, and a `selector` of None matches all objects.
+        """
         informer = self.informer
         covered = informer.is_current(namespace) and (namespace is not None or not informer.namespaces)
         implied = set(self.label_selector.requirements).issubset(selector.requirements if selector else ())
@@ -116,7 +130,7 @@ class Cache:
 
 
 class CachedReader:
-    """The reads of one reconcile. They raise `CacheMiss` if only the server knows the answer."""
+    """Serves the reads of one reconcile from the caches. Raises `CacheMiss` if only the server knows the answer."""
 
     def __init__(self, caches: Sequence[Cache], client: Client) -> None:
         self._client = client
@@ -128,20 +142,27 @@ class CachedReader:
         """Whether the reconcile has sent a request whose kind is unknown."""
 
     def note_read(self, kind: tuple[str, str], key: ObjectKey | None = None) -> None:
-        """Record that the reconcile has asked a cache or the server for an object; without a key, for a whole kind."""
+        """Record that the reconcile has read an object, or a whole kind if `key` is None, from a cache or server."""
         self._read.add((kind[0].rpartition("/")[0], kind[1], key if len(self._read) < _NOTED_KEYS else None))
 
     def has_read(self, group: str, kind: str, key: ObjectKey) -> bool:
-        """Whether a read that was passed to `note_read` included this object, even if it did not exist."""
+        """Return whether a read recorded by `note_read` covered this object, even if the object did not exist."""
         return self.may_have_read_anything or (group, kind, key) in self._read or (group, kind, None) in self._read
 
     def invalidate(self, kind: GroupVersionKind, key: ObjectKey | None) -> None:
-        """Stop answering for an object that the reconcile writes; without a name, for all objects of the kind."""
-        if any(self._with_content(kind)):  # a task may write new objects for months
+        """Stop serving an object from the caches, because the reconcile is writing it.
+
+        If `key` is None or has no name, this applies to all objects of the kind.
+        """
+        # Record only cached kinds. A task may write new objects for months, and the set would keep growing.
+        if any(self._with_content(kind)):
             self._written.setdefault(kind, set()).add(key if key and key.name else None)
 
     def get(self, kind: GroupVersionKind, key: ObjectKey, *, for_update: bool = False) -> Object | None:
-        """Return the object, or None if it does not exist. `for_update` rules out what a transform has changed."""
+        """Return the object, or None if it does not exist.
+
+        :param for_update: skip caches that have a transform, because their objects differ from the stored ones
+        """
         self.note_read(kind, key)
         if self._written.get(kind, set()).isdisjoint((key, None)):
             for cache in self._with_content(kind):
@@ -158,7 +179,7 @@ class CachedReader:
         raise CacheMiss
 
     def list(self, kind: GroupVersionKind, namespace: str | None, selector: Labels) -> Sequence[Object]:
-        """Return all objects of the namespace that match."""
+        """Return all objects in the namespace that match `selector`."""
         self.note_read(kind)
         namespace = as_namespace(namespace)
         selector = LabelSelector.of(selector)

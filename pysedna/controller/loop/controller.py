@@ -1,7 +1,8 @@
 """A controller: watches kinds, queues the keys of changed objects, and reconciles them on its workers.
 
-This module has the watches and the threads. `watches` maps events to keys, and `processor` handles one key. A manager
-creates and runs controllers; the queue guarantees that two workers never reconcile the same key at once.
+This module registers the watches and runs the threads. The module `watches` maps events to keys, and `processor`
+handles one key. A manager creates and runs controllers. The queue guarantees that two workers never reconcile the same
+key at once.
 """
 
 from __future__ import annotations
@@ -51,34 +52,35 @@ KeyFilter = Callable[[ObjectKey], bool]
 
 @runtime_checkable
 class Stateful(Protocol):
-    """A `Handler` that keeps something per key between its reconciles."""
+    """A `Handler` that keeps state for each key between reconciles."""
 
     def drop(self, is_leaving: KeyFilter) -> list[ObjectKey]:
-        """Drop what it keeps for the keys that move to another replica. Returns those whose work has not ended yet."""
+        """Drop the state of the keys that move to another replica. Return the keys that still have work running."""
 
 
 class Controller:
     """Reconciles the objects of one kind. Created by `Manager.controller` and run by the manager.
 
-    :param name: labels logs, metrics and threads
-    :param reconciler: called for each key; kept as an attribute
-    :param sources: each watch with its informer, starting with that of the controller's own kind
+    :param name: identifies the controller in logs, metrics and thread names
+    :param reconciler: called for each key. Also available as an attribute
+    :param sources: pairs of a watch and its informer. The first pair is for the controller's own kind
     :param client: the client behind `Context.client`
-    :param queue: holds the keys; the controller shuts it down
+    :param queue: the work queue of keys. The controller shuts it down when it stops
     :param clock: measures deadlines and durations
     :param gate: raises `NotLeading` or `Cancelled` while no reconcile may start or continue
-    :param metrics: shared by the controllers of a manager
+    :param metrics: the metrics that the controllers of a manager share
     :param runtime: the manager's event loop and lifespans
-    :param recorder: passed to each `Context`
+    :param recorder: the event recorder that is passed to each `Context`
     :param workers: how many keys are reconciled at once
     :param timeout: seconds that a reconcile may take; None means no limit
-    :param min_interval: the least seconds between the starts of two reconciles of a key
+    :param min_interval: the minimum number of seconds between the starts of two reconciles of a key
     :param event_delay: returns the seconds that a key may wait after an event
-    :param resync: seconds after which a key at rest is reconciled again; 0 for never
-    :param selected_only: drop mapped keys that the selectors of its own cache exclude, which would look deleted
+    :param resync: seconds after which an idle key is reconciled again; 0 means never
+    :param selected_only: if the cache of the controller's own kind has selectors, drop the keys that other watches map
+        to objects outside that cache. To a reconcile, such an object would look deleted
     :param run_all: sends the independent requests of a reconcile
-    :param needs_leadership: whether the manager runs it only on the leader; kept as an attribute
-    :param is_ours: whether a key belongs to this replica; others are dropped
+    :param needs_leadership: whether the manager runs the controller only on the leader. Also available as an attribute
+    :param is_ours: returns whether a key belongs to this replica. Other keys are dropped
     :raises ValueError: `workers` or `timeout` is not positive, or `min_interval` is negative or infinite
     """
 
@@ -116,7 +118,7 @@ class Controller:
         self.sources = list(sources)
         self.caches = [Cache(kind_of(watch.kind), watch, informer) for watch, informer in sources]
         self.cache = self.caches[0]
-        """The cache of its own kind."""
+        """The cache of the kind that the controller reconciles."""
         self.processor = Processor(
             name,
             reconciler,
@@ -145,7 +147,7 @@ class Controller:
 
     @property
     def kind(self) -> tuple[str, str]:
-        """API version and kind of the objects that it reconciles."""
+        """The API version and kind of the objects that the controller reconciles."""
         return self.cache.kind
 
     @checked
@@ -153,8 +155,9 @@ class Controller:
         """Queue a key, for example after an event outside the cluster. Thread-safe; never blocks.
 
         :param key: the object to reconcile. A sharded manager drops a key that belongs to another replica
-        :param after: seconds to wait first
-        :param priority: higher ones come first; changes have 0, unchanged objects `LOW_PRIORITY`
+        :param after: seconds to wait before the key is queued
+        :param priority: keys with a higher priority are reconciled first. Changed objects have priority 0, and
+            unchanged objects have `LOW_PRIORITY`
         """
         key = as_key(key)
         _log.debug("%s %s: queued by enqueue(), due in %g s", self.name, key, after)
@@ -165,14 +168,18 @@ class Controller:
         return self.processor.status()
 
     def is_ready(self) -> bool:
-        """Whether its caches have synced, apart from forbidden namespaces and optional kinds that are not served."""
+        """Return whether the controller's caches have synced.
+
+        Forbidden namespaces are ignored, and so are optional kinds that the server does not serve.
+        """
         return self.cache.is_ready() and all(cache.is_ready() or cache.is_absent() for cache in self.caches)
 
     def run(self, stop: threading.Event) -> None:
-        """Watch and reconcile until `stop` is set; returns when running reconciles have finished. Call it only once.
+        """Watch and reconcile until `stop` is set and the running reconciles have finished. Call it only once.
 
-        The workers start when it `is_ready`, and has handled the initial events of its own kind. Objects that have
-        changed are reconciled at once. The others wait for the initial events of all watches, see `Backlog`.
+        The workers start when `is_ready` returns True and the initial events of the controller's own kind have been
+        handled. Objects that have changed are reconciled at once. Unchanged objects wait until all watches have
+        delivered their initial events, see `Backlog`.
 
         :param stop: passed on to each reconcile as `Context.stop`
         """
@@ -182,12 +189,14 @@ class Controller:
             if not poll_until(self.is_ready, stop):
                 return
             self.tick()
-            self._take_gained()  # the initial events queue their keys
+            self._take_gained()  # discard the gained buckets, because the initial events queue their keys anyway
             backlog = Backlog(self.queue)
-            # An observer may note facts that every reconcile needs, so its watch comes before the workers too.
+            # An observer may record facts that every reconcile needs. So watches with observers also have to deliver
+            # their initial events before the workers start.
             first = [self.sources[0], *(source for source in self.sources[1:] if source[0].observers)]
             others = [source for source in self.sources[1:] if not source[0].observers]
-            # Each watch has a thread. If they all started together, they would slow down the one that finds the edits.
+            # Each watch delivers its events on its own thread. If all watches started together, they would slow down
+            # the watch of the controller's own kind, which finds the edited objects.
             if not poll_until(self._register_all(first, backlog, registrations), stop):
                 return
             have_synced = self._register_all(others, backlog, registrations)
@@ -197,13 +206,14 @@ class Controller:
             backlog.release()
             while not stop.wait(0.25):
                 if self._fatal is not None:
-                    stop.set()  # a failure stops the manager anyway, and the other reconciles must end first
+                    stop.set()  # the failure will stop the manager anyway, and running reconciles must end before that
                     raise self._fatal
                 self.tick()
                 if self._gained and self.is_ready():
                     self._queue_buckets(self._take_gained(), stop)
         except InformerStopped:
-            # A manager that has lost its lease stops the informers without waiting for a controller that is starting.
+            # After losing its lease, the manager stops the informers even if this controller is still starting. The
+            # exception is expected in that case.
             if not stop.is_set():
                 raise
         finally:
@@ -216,10 +226,13 @@ class Controller:
     def _register_all(
         self, sources: Sequence[tuple[Watch, SharedInformer]], backlog: Backlog, registrations: list[Registration]
     ) -> Callable[[], bool]:
-        """Register `sources`. Return a test for whether those that have synced have delivered their initial events."""
+        """Register `sources`, and return a function that tells whether their initial events have been delivered.
+
+        The function ignores sources whose informer had not synced when it was registered.
+        """
         initial = []
         for watch, informer in sources:
-            has_synced = informer.has_synced()  # otherwise its initial events may come after the first reconciles
+            has_synced = informer.has_synced()  # if not, its initial events may arrive after the first reconciles
             registrations.append(self.register(watch, informer, backlog if has_synced else None))
             if has_synced:
                 initial.append(registrations[-1])
@@ -236,10 +249,10 @@ class Controller:
         return informer.add_event_handler(on_event=handler, on_gap=self._requeue_all)
 
     def tick(self) -> None:
-        """Queue the keys whose resync is due, and notice kinds that were removed. Called by `run`."""
-        # No event tells that a kind without objects was removed. The kind may even have come and gone since the last
-        # tick, and a reconcile may have seen it. Then it has been listed once more, so remember each missing kind with
-        # its number of lists.
+        """Queue the keys whose resync is due, and all keys if an optional kind has been removed. Called by `run`."""
+        # If a kind without objects is removed from the server, no event reports it. The kind may even have been
+        # installed and removed again since the last tick, and a reconcile may have seen it in between. In that case the
+        # informer has listed the kind once more. So we remember each missing kind with the number of its lists.
         absent = [cache for cache in self.caches if cache.is_absent()]
         missing = {(each.kind, sum(source.snapshots for source in each.informer.status().sources)) for each in absent}
         if missing - self._missing:
@@ -251,13 +264,13 @@ class Controller:
     def take_over(self, buckets: frozenset[int]) -> None:
         """Queue the keys of buckets that this replica has gained, once the caches are current. Called by the manager.
 
-        :param buckets: see `leaderelection.bucket_of`
+        :param buckets: the numbers of the gained buckets, see `leaderelection.bucket_of`
         """
         with self._lock:
             self._gained |= buckets
 
     def hand_over(self) -> set[ObjectKey]:
-        """Forget the keys that this replica gives up, and return those that are still busy. Called by the manager."""
+        """Forget the keys that move to another replica, and return those with running work. Called by the manager."""
         with self._lock:
             busy = {key for key in self._running if not self._is_ours(key)}
 
@@ -275,14 +288,17 @@ class Controller:
         return gained
 
     def _queue_buckets(self, buckets: set[int], stop: threading.Event) -> None:
-        """Replay the initial events of all watches, so that predicates and mappings select keys as at a start."""
+        """Queue the keys in `buckets` by replaying the initial events of all watches.
+
+        The predicates and mappings then select the same keys as when the controller starts.
+        """
 
         def is_gained(key: ObjectKey) -> bool:
             return bucket_of(str(key)) in buckets
 
         backlog = Backlog(self.queue)
         for watch, informer in self.sources:
-            if informer.has_synced():  # otherwise its initial events are still to come
+            if informer.has_synced():  # an informer that has not synced will still deliver its real initial events
                 handler = self._handler(replace(watch, observers=[]), is_gained, backlog)
                 registration = informer.add_event_handler(on_event=handler)
                 poll_until(registration.has_synced, stop)
@@ -290,7 +306,7 @@ class Controller:
         backlog.release()
 
     def _requeue_all(self) -> None:
-        """Queue all keys after events were lost. Nothing tells which keys they would have been mapped to."""
+        """Queue all keys after events were lost, because we cannot know which keys the lost events affected."""
         self._resync_keys(self._resync.keys(), "events may have been lost")
 
     def _resync_keys(self, keys: Sequence[ObjectKey], reason: str) -> None:
@@ -298,14 +314,17 @@ class Controller:
             _log.debug("%s %s: queued because %s", self.name, key, reason)
             self.queue.add(key, priority=LOW_PRIORITY)
 
-    def _handler(self, watch: Watch, is_wanted: KeyFilter, backlog: Backlog | None = None) -> Callable[[Event], None]:
+    def _handler(
+        self, watch: Watch, should_queue: KeyFilter, backlog: Backlog | None = None
+    ) -> Callable[[Event], None]:
         if not (mapped := watch.map is not own_key):
             watch = replace(watch, observers=[*watch.observers, self._observe])
 
         def enqueue(key: ObjectKey, event: Event, priority: int) -> None:
-            if not is_wanted(key):
+            if not should_queue(key):
                 return
-            # If the cache lacks the object only because it is behind, the object's own event will queue the key.
+            # Drop mapped keys that are outside the controller's own cache. If the object is missing only because that
+            # cache lags behind, the object's own event will queue the key later.
             if mapped and not (self.cache.has(key) if self._selected_only else self.cache.covers(key)):
                 return
             if _log.isEnabledFor(logging.DEBUG):
@@ -320,11 +339,11 @@ class Controller:
         return event_handler(watch, enqueue)
 
     def _observe(self, event: Event) -> None:
-        if event.new is None:  # a predicate may drop the event, so that no reconcile follows
+        if event.new is None:  # clean up here, because a predicate may drop the deletion and no reconcile would follow
             self.processor.forget_if_gone(event.object.key)
 
     def _worker(self, number: int, stop: threading.Event) -> threading.Thread:
-        # A daemon: a reconcile that hangs is reported by the manager and must not keep the process from ending.
+        # Use a daemon thread. The manager reports a reconcile that hangs, and the process must still be able to exit.
         thread = threading.Thread(target=self._work, args=(stop,), name=f"{self.name}-worker-{number}", daemon=True)
         thread.start()
         return thread
@@ -336,11 +355,12 @@ class Controller:
             except ShutDown:
                 return
             try:
-                with self._lock:  # before the check, so that `hand_over` cannot miss a reconcile that is starting
+                with self._lock:  # add the key before calling `_is_ours`, so `hand_over` sees a starting reconcile
                     self._running.add(key)
-                if self._is_ours(key) and not stop.is_set():  # a queue that shuts down still hands out what was ready
+                # Check `stop` too, because a queue that is shutting down still hands out the keys that were ready.
+                if self._is_ours(key) and not stop.is_set():
                     self.processor.process(key, stop)
-            except BaseException as error:  # noqa: BLE001 - not an Exception: the controller ends, and says why
+            except BaseException as error:  # noqa: BLE001 - such as SystemExit; `run` raises it and ends the controller
                 self._fatal = error
                 return
             finally:

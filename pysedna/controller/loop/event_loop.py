@@ -1,8 +1,8 @@
 """Runs the asynchronous reconciles, tasks and lifespans of a manager on one event loop.
 
-The event loop has its own thread; the controllers' workers remain threads too. A worker passes the coroutine to the
-loop and waits until it has ended, so a key is never reconciled twice at once, and the number of workers limits the
-number of coroutines.
+The event loop has its own thread, and the controllers' workers are still threads. A worker passes the coroutine to the
+loop and waits until the coroutine has ended. So a key is never reconciled twice at once, and the number of workers
+limits the number of coroutines.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ from pysedna.controller.loop.attempt import Attempt
 
 T = TypeVar("T")
 
-_CHECK_SECONDS = 0.25  # how often to check whether a coroutine may go on
+_CHECK_SECONDS = 0.25  # how often to check whether a coroutine has to be cancelled
 _CANCELLED_BY_OTHERS = "something other than the controller cancelled the reconcile"
 
 
 class EventLoop:
     """An event loop on its own thread, which runs until `close`. Thread-safe.
 
-    `threads`: how many calls in `asyncio.to_thread`, such as requests of the client, can run at once.
+    :param threads: how many calls in `asyncio.to_thread`, such as requests of the client, can run at once
     """
 
     def __init__(self, name: str, threads: int) -> None:
@@ -36,12 +36,13 @@ class EventLoop:
         self._thread = threading.Thread(target=_serve, args=(started, pool), name=f"{name}-event-loop", daemon=True)
         self._thread.start()
         self._loop = started.result()
-        self._tasks: set[asyncio.Task[BaseException | None]] = set()  # the loop has only weak references
+        self._tasks: set[asyncio.Task[BaseException | None]] = set()  # asyncio keeps only weak references to tasks
 
     def run(self, awaitable: Awaitable[object], attempt: Attempt) -> object:
-        """Run `awaitable` on the loop and block until it has ended; returns its result or raises its exception.
+        """Run `awaitable` on the loop, block until it has ended, and return its result or raise its exception.
 
-        It is cancelled when `attempt.check` raises, and that exception is raised instead of CancelledError.
+        If `attempt.check` raises in the meantime, the awaitable is cancelled. This method then raises the exception
+        from `attempt.check` instead of CancelledError.
         """
         try:
             return asyncio.run_coroutine_threadsafe(_supervise(awaitable, attempt), self._loop).result()
@@ -53,7 +54,10 @@ class EventLoop:
     def start(
         self, function: Callable[[], Awaitable[object]], on_end: Callable[[BaseException | None], None]
     ) -> Callable[[], None]:
-        """Start a task, and return a function that cancels it. `on_end` is called on the loop with what it raised."""
+        """Start a task, and return a function that cancels it.
+
+        When the task ends, `on_end` is called on the loop with the task's exception, or with None.
+        """
         created: Future[asyncio.Task[BaseException | None]] = Future()
 
         async def work() -> BaseException | None:
@@ -82,7 +86,10 @@ class EventLoop:
         stop: threading.Event,
         on_early_end: Callable[[BaseException], None],
     ) -> Iterator[T]:
-        """Enter and leave `block` in one task, as task groups require. Raises Cancelled if `stop` comes first."""
+        """Enter and exit the async context manager `block` in a single task, as task groups require.
+
+        :raises Cancelled: `stop` was set before `block` had been entered
+        """
         value: Future[T] = Future()
         ended: Future[BaseException | None] = Future()
         leave = asyncio.Event()
@@ -101,7 +108,7 @@ class EventLoop:
         events: list[Future[Any]] = [value, ended]
         while not wait(events, _CHECK_SECONDS, FIRST_COMPLETED).done:
             if stop.is_set():
-                self._call(leave.set)  # in case it starts all the same
+                self._call(leave.set)  # in case `block` is entered despite the cancellation
                 cancel()
                 ended.result()
                 raise Cancelled("the manager is stopping")
@@ -114,7 +121,7 @@ class EventLoop:
                 raise error
 
     def _call(self, function: Callable[[], object]) -> None:
-        with suppress(RuntimeError):  # the loop is closed, and has ended its tasks
+        with suppress(RuntimeError):  # raised if the loop is closed, in which case its tasks have already ended
             self._loop.call_soon_threadsafe(function)
 
     def close(self) -> None:
@@ -124,7 +131,7 @@ class EventLoop:
 
 
 class _Exit(Exception):
-    """Carries SystemExit or KeyboardInterrupt out of a task; raised directly, they would end the loop."""
+    """Carries SystemExit or KeyboardInterrupt out of a task. If a task raised them directly, the loop would end."""
 
     def __init__(self, reason: BaseException) -> None:
         self.reason = reason
@@ -139,7 +146,10 @@ def _serve(started: Future[asyncio.AbstractEventLoop], pool: ThreadPoolExecutor)
 
 
 async def _supervise(awaitable: Awaitable[object], attempt: Attempt) -> object:
-    """Await `awaitable`, and cancel it once `attempt.check` raises. A second task would cost more turns of the loop."""
+    """Await `awaitable`, and cancel it once `attempt.check` raises.
+
+    The checks run from a timer, because a second task would cost more iterations of the event loop.
+    """
     task = asyncio.current_task()
     assert task is not None
     reason: Cancelled | NotLeading | None = None

@@ -17,8 +17,8 @@ from pysedna.controller.loop.result import Decision, Ending
 from workqueue import Clock
 
 _TRACEBACKS = 1000  # how many logged tracebacks a controller remembers
-_FAILURES = 10_000  # how many keys it remembers the last failure of
-_REMINDER_SECONDS = 600.0  # until the same failure is logged again
+_FAILURES = 10_000  # for how many keys a controller remembers the last failure
+_REMINDER_SECONDS = 600.0  # time until the same failure is logged again
 
 
 class FailureLog:
@@ -42,7 +42,7 @@ class FailureLog:
         with self._lock:
             self.count += 1
             self.last_error = message
-            fingerprint = re.sub(r"\d+", "", message)  # without times, versions and counts
+            fingerprint = re.sub(r"\d+", "", message)  # ignore times, versions and counts when comparing messages
             if not (repeated := self._logged.get(key) == fingerprint):
                 self._logged[key] = fingerprint
         if repeated:
@@ -54,7 +54,7 @@ class FailureLog:
         if reference is None and secrets:
             text = "".join(traceback.format_exception(error)).rstrip()
             if (safe := redact(text, secrets)) != text:
-                reference = f"\n{safe}"  # handlers must not get the exception
+                reference = f"\n{safe}"  # log the redacted text; with `exc_info`, log handlers would print the secrets
         exc_info = error if reference is None else None
         attempt.log.error("reconcile %s: %s%s", what, message, reference or "", exc_info=exc_info)
 
@@ -68,7 +68,8 @@ class FailureLog:
 class TracebackLog:
     """Remembers the tracebacks that a controller has logged. Thread-safe.
 
-    Errors have the same traceback if their types and all lines of code are the same. Their messages may differ.
+    Two errors have the same traceback if they have the same type and passed through the same lines of code. Their
+    messages may differ.
     """
 
     def __init__(self) -> None:
@@ -76,9 +77,9 @@ class TracebackLog:
         self._lock = threading.Lock()
 
     def reference(self, error: Exception) -> str | None:
-        """Return None if the traceback of `error` must be logged now, else a reference to the one logged before.
+        """Return text that refers to the earlier log entry with this traceback, or None if it must be logged now.
 
-        The reference is "" for an error without a traceback, which was returned instead of raised.
+        An error that was returned instead of raised has no traceback. The result is "" for such an error.
         """
         lines = _lines_of_code(error)
         if not lines:
@@ -92,6 +93,6 @@ class TracebackLog:
 
 
 def _lines_of_code(error: Exception) -> list[str]:
-    """Return each `File "x.py", line 1, in f` of the traceback, including those of causes and grouped exceptions."""
+    """Return the `File "x.py", line 1, in f` lines of the traceback, including causes and grouped exceptions."""
     parts = [part.lstrip(" |") for part in traceback.format_exception(error)]
     return [part.partition("\n")[0] for part in parts if part.startswith("File ")]

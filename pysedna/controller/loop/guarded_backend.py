@@ -36,7 +36,7 @@ class OnWrite(Protocol):
 
 
 class Guard(NamedTuple):
-    """A reconcile's deadline and leadership check, which each request must pass. See `Context` for the fields."""
+    """The deadline and the leadership check that each request of a reconcile must pass. See `Context` for fields."""
 
     clock: Clock
     deadline: float | None
@@ -48,18 +48,18 @@ class Guard(NamedTuple):
         return None if self.deadline is None else max(0.0, self.deadline - self.clock.now())
 
     def check_may_act(self) -> None:
-        """Raise if the deadline has passed, or if the gate is closed because the manager no longer leads."""
+        """Raise if the deadline has passed, or if `gate` raises, for example because the manager no longer leads."""
         if self.remaining() == 0.0:
             raise Cancelled("the reconcile has exceeded its timeout", timed_out=True)
         self.gate()
 
 
 class WritesInFlight:
-    """The writes of one reconcile that have been sent and not answered; a context manager around each of them."""
+    """Counts the unanswered writes of one reconcile. Use it as a context manager around each write."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._answered: threading.Event | None = None  # rarely needed, and slow to create
+        self._answered: threading.Event | None = None  # created lazily, because it is rarely needed and slow to create
         self._sent = 0
         self._closed = False
 
@@ -86,7 +86,7 @@ class WritesInFlight:
 
 
 class GuardedBackend:
-    """The `Backend` of one reconcile, around that of the manager's client."""
+    """The `Backend` of one reconcile. It wraps the backend of the manager's client."""
 
     def __init__(
         self, backend: Backend, guard: Guard, writes: WritesInFlight, on_write: OnWrite | None, reader: CachedReader
@@ -119,7 +119,7 @@ class GuardedBackend:
             response = self._backend.call(request, self._admit(timeout, request))
             self.reader.seen_secrets.add(kind, response)
             return response
-        self.reader.invalidate(kind, request.key)  # first, because a request that fails may still be applied
+        self.reader.invalidate(kind, request.key)  # before sending, because even a failed request may be applied
         if "dryRun" in request.query:
             self.reader.note_read(kind, request.key)
         with self._writes:
@@ -143,7 +143,7 @@ class GuardedBackend:
         return stream if remaining is None else _ExpiringStream(stream, remaining)
 
     def exec(self, request: Request, command: Command, timeout: float | None) -> CommandResult:
-        """See `Backend.exec`. It counts as a write, which the next reconcile must not overtake."""
+        """See `Backend.exec`. A command counts as a write, so the key's next reconcile waits until it has returned."""
         with self._writes:
             return self._backend.exec(request, command, self._admit(timeout, request))
 
@@ -161,7 +161,7 @@ class GuardedBackend:
         headers: Mapping[str, str] | None,
         timeout: float | None,
     ) -> bytes:
-        """See `Backend.raw`. Writes are not reported, because their kind is unknown."""
+        """See `Backend.raw`. Raw writes are not reported to `on_write`, because their kind is unknown."""
         if path.startswith("/api"):
             self.reader.may_have_read_anything = True
         with nullcontext() if method == "GET" else self._writes:
@@ -172,7 +172,7 @@ class GuardedBackend:
         """Do nothing: the connections belong to the manager's client."""
 
     def _admit(self, timeout: float | None, request: Request | None = None) -> float | None:
-        """Raise unless the reconcile may send a request; return `timeout`, limited to the time that remains."""
+        """Return `timeout`, limited to the reconcile's remaining time. Raise if no request may be sent."""
         self._guard.check_may_act()
         if request is not None and self._guard.log.isEnabledFor(logging.DEBUG):
             kind = f"{request.info.api_version} {request.info.kind}/{request.subresource}".rstrip("/")
@@ -187,7 +187,8 @@ def _report_write(request: Request, response: bytes, on_write: OnWrite) -> None:
     if "dryRun" in request.query or "dryRun" in options or request.verb == "deletecollection":
         return
     kind, stored = (request.info.api_version, request.info.kind), _decode(response)
-    is_deleted = b"deletionTimestamp" in response and stored.deletion_timestamp is not None  # saves decoding
+    # Search the bytes first, which usually avoids decoding the metadata.
+    is_deleted = b"deletionTimestamp" in response and stored.deletion_timestamp is not None
     gone = not is_held(stored) if is_deleted else request.verb == "delete"
     if gone:  # the response is the last state of the object, or a Status
         uid = options.get("preconditions", {}).get("uid") or stored.uid
@@ -197,9 +198,10 @@ def _report_write(request: Request, response: bytes, on_write: OnWrite) -> None:
 
 
 def is_held(obj: Object) -> bool:
-    """Whether the server keeps an object that is being deleted, as in its ``ShouldDeleteDuringUpdate``.
+    """Return whether the server still keeps an object that is being deleted.
 
-    An update that removes the last finalizer deletes the object. Its response has the version from before the update.
+    This follows ``ShouldDeleteDuringUpdate`` in the API server. An update that removes the last finalizer deletes the
+    object. The response to such an update has the resourceVersion from before the update.
     """
     if (obj.api_version, obj.kind) == ("v1", "Namespace") and obj.get("spec", {}).get("finalizers"):
         return True

@@ -25,7 +25,7 @@ _PREFIX = "controller_runtime"
 _log = logging.getLogger(__name__)
 
 Observe = Callable[[Decision, float], None]
-"""Counts a reconcile that has ended after this many seconds."""
+"""Records a finished reconcile in the metrics, given its decision and its duration in seconds."""
 
 
 class ControllerMetrics:
@@ -72,7 +72,7 @@ class ControllerMetrics:
         """Export the metrics of a controller, starting at 0. `active` returns how many workers are reconciling."""
         self._workers.labels(controller).set(workers)
         self._active.labels(controller).set_function(active)
-        # Looked up only once, because that takes longer than counting.
+        # Look up the labelled metrics only once, because the lookup takes longer than incrementing a counter.
         counted = [ending for ending in Ending if ending is not Ending.ABANDONED]
         total = {ending: self._total.labels(controller, ending.value) for ending in counted}
         errors, terminal = self._errors.labels(controller), self._terminal.labels(controller)
@@ -104,10 +104,10 @@ def register_buckets(registry: CollectorRegistry, count: Callable[[], int]) -> N
 
 
 class ProcessRegistry(CollectorRegistry):
-    """The registry of a process with one manager: its own metrics, then those of the default registry.
+    """The registry of a process with one manager. It exports the manager's metrics, then the default registry's.
 
-    The default registry has the user's metrics, `process_*` and `python_*`. One whose name is taken is left out with a
-    warning, because duplicate families are invalid in a scrape.
+    The default registry has the user's metrics, `process_*` and `python_*`. If a metric there has the same name as a
+    metric of the manager, it is left out with a warning, because a scrape with duplicate metric families is invalid.
     """
 
     def __init__(self) -> None:
@@ -129,7 +129,8 @@ class ProcessRegistry(CollectorRegistry):
 
 
 def _names(family: Metric) -> set[str]:
-    header = f"{family.name}_total" if family.type == "counter" else family.name  # written even without samples
+    # The name in the HELP and TYPE lines, which are written even for a family without samples.
+    header = f"{family.name}_total" if family.type == "counter" else family.name
     return {family.name, header, *(sample.name for sample in family.samples)}
 
 

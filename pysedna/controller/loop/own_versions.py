@@ -1,7 +1,7 @@
-"""`OwnVersions`: tells the events for a reconciler's own writes from the events for the writes of others.
+"""`OwnVersions`: distinguishes the events caused by a reconciler's own writes from those caused by other clients.
 
-Only the response to a write says which version is ours, and the event may arrive first. So the events of an object are
-held back while a write of that object is under way.
+Only the response to a write tells us which resourceVersion we created, and the watch event may arrive before the
+response. So the events of an object are held back while a write of that object is in flight.
 """
 
 from __future__ import annotations
@@ -12,7 +12,8 @@ from collections.abc import Callable
 
 from informers import Object, ObjectKey
 
-# Some events never come, because a new list skips them. Forgetting a write too early only causes another reconcile.
+# How many writes are remembered until their events arrive. A limit is needed because a relist skips some events.
+# Forgetting a write too early only causes an extra reconcile.
 _AWAITED_EVENTS = 4096
 ABSENT = ""
 """The version of an object that does not exist."""
@@ -21,21 +22,24 @@ ABSENT = ""
 class OwnVersions:
     """The writes of one kind whose events have not arrived yet. Thread-safe.
 
-    :param release: called with the old and the new state of a held event that turns out to be for another write
+    :param release: called if a held-back event turns out to come from another client's write. It is called once with
+        the old state of the object, if there is one, and once with the new state
     """
 
     def __init__(self, release: Callable[[Object], None]) -> None:
         self._release = release
         self._lock = threading.Lock()
-        self._successors: OrderedDict[tuple[ObjectKey, str], str] = OrderedDict()  # what we wrote over each version
-        self._held: dict[ObjectKey, list[tuple[Object | None, Object]]] = {}  # has a key while its write is under way
+        # Maps a key and a resourceVersion to the resourceVersion that our write replaced it with.
+        self._successors: OrderedDict[tuple[ObjectKey, str], str] = OrderedDict()
+        # The held-back events of each object that has a write in flight.
+        self._held: dict[ObjectKey, list[tuple[Object | None, Object]]] = {}
 
     def write(self, key: ObjectKey, version: str, send: Callable[[], Object]) -> Object:
-        """Call `send`, which writes on the condition that `version` is the latest version, and return its result."""
+        """Call `send` and return its result. `send` must write only if the object's resourceVersion is `version`."""
         held: list[tuple[Object | None, Object]] = []
         with self._lock:
             is_first = self._held.setdefault(key, held) is held
-        if not is_first:  # two owners want the same child, so treat this write like that of another client
+        if not is_first:  # two owners are writing the same child, so treat this write like another client's
             return send()
         written = None
         try:
@@ -54,7 +58,7 @@ class OwnVersions:
         return written
 
     def absorb(self, old: Object | None, new: Object) -> bool:
-        """Return whether an event needs no reconcile for now: it is for our own writes, or is held back."""
+        """Return whether an event needs no reconcile for now, because our own writes caused it or it is held back."""
         with self._lock:
             if (held := self._held.get(new.key)) is not None:
                 held.append((old, new))
@@ -62,7 +66,10 @@ class OwnVersions:
             return self._take(old, new)
 
     def _take(self, old: Object | None, new: Object) -> bool:
-        """Return whether our writes lead from `old` to `new`, and forget them. An event can stand for several."""
+        """Return whether our own writes turned `old` into `new`, and forget those writes.
+
+        A single event can cover several consecutive writes.
+        """
         version = self._successors.pop((new.key, ABSENT if old is None else old.resource_version), None)
         while version is not None and version != new.resource_version:
             version = self._successors.pop((new.key, version), None)

@@ -1,7 +1,8 @@
-"""Lets a controller read its own writes: a key is reconciled when the caches show what its earlier reconciles wrote.
+"""Lets a controller read its own writes, by delaying a key until the caches show what its earlier reconciles wrote.
 
-A reconcile on a stale cache would repeat what the last one did, such as create another pod with a generated name. Kinds
-that the controller does not watch are not waited for, nor are writes that a restore of etcd has undone.
+A reconcile that read a stale cache would repeat what the previous reconcile did, such as creating another pod with a
+generated name. The controller does not wait for writes to kinds that it does not watch, or for writes that a restore of
+etcd has undone.
 """
 
 from __future__ import annotations
@@ -26,13 +27,14 @@ Wait = Callable[[float], None]
 class OwnWrites:
     """The writes for each key that the caches may not show yet. Thread-safe.
 
-    `wait` forgets the writes for a key once it has seen them, `prune` those for keys that are not reconciled again.
+    `wait` forgets a key's writes once the caches show them. `prune` does the same for keys that are not reconciled
+    again.
     """
 
     def __init__(self, caches: Iterable[Cache]) -> None:
         self._caches = {cache.informer: cache for cache in caches}.values()
         self._lock = threading.Lock()
-        self._waits: dict[ObjectKey, list[Wait]] = {}  # those of the oldest key come first
+        self._waits: dict[ObjectKey, list[Wait]] = {}  # in insertion order, so the oldest key comes first
         self._late: set[ObjectKey] = set()  # the keys whose waits have timed out since a cache last caught up
         after_fork(self, OwnWrites._after_fork)
 
@@ -40,13 +42,14 @@ class OwnWrites:
         self._lock = threading.Lock()
 
     def __len__(self) -> int:
-        """Return the number of keys with writes that have not been seen."""
+        """Return the number of keys whose writes have not been seen in the caches yet."""
         return len(self._waits)
 
     def record(self, key: ObjectKey, kind: Kind, target: ObjectKey, stored: Object | None, *, uid: str = "") -> None:
-        """Record that a reconcile for `key` wrote `target`, an object of that kind.
+        """Record that a reconcile of `key` wrote the object `target` of the given kind.
 
-        `stored`: the state that the server returned; None if the object, whose `uid` may be given, is gone.
+        :param stored: the state that the server returned, or None if the object is gone
+        :param uid: the UID of the deleted object, if it is known
         """
         found = [_wait_for(cache, target, stored, uid) for cache in self._caches if cache.kind == kind]
         waits = [wait for wait in found if wait is not None]
@@ -56,7 +59,7 @@ class OwnWrites:
             self._waits.setdefault(key, []).extend(waits)
 
     def prune(self) -> None:
-        """Forget the writes that the caches show, up to the oldest one that they do not. Does not block."""
+        """Forget the writes that the caches show, oldest first. Stop at the first missing write, without blocking."""
         with self._lock:
             keys = [*self._waits]
         with suppress(Timeout, InformerStopped):
@@ -64,10 +67,10 @@ class OwnWrites:
                 self._wait_for_caches(key, 0.0)
 
     def wait(self, key: ObjectKey, timeout: float) -> None:
-        """Block until the caches show all writes for `key`; raises informers.Timeout, or InformerStopped.
+        """Block until the caches show all writes for `key`. Raises informers.Timeout or InformerStopped.
 
-        After a timeout, it does not block until a cache has caught up, so that a watch that has failed does not keep
-        the workers from other keys.
+        After a timeout, further calls raise at once instead of blocking, until a cache has caught up. Otherwise a
+        failed watch would keep the workers waiting, and other keys would not be reconciled.
         """
         try:
             self._wait_for_caches(key, 0.0 if self._late else timeout)
@@ -94,7 +97,7 @@ class OwnWrites:
 
 
 def _wait_for(cache: Cache, target: ObjectKey, stored: Object | None, uid: str) -> Wait | None:
-    """Return how to wait until `cache` shows a write; None if there is nothing to wait for."""
+    """Return a function that waits until `cache` shows a write, or None if there is nothing to wait for."""
     informer = cache.informer
     is_listed = partial(informer.has_listed_since, time.monotonic(), target.namespace)
     if stored is None:
@@ -102,14 +105,17 @@ def _wait_for(cache: Cache, target: ObjectKey, stored: Object | None, uid: str) 
         gone = uid or (cached.uid if cached is not None else "")
         return _until(is_listed, partial(informer.wait_for_deletion, target, gone)) if gone else None
     if not is_numeric_version(stored.resource_version):
-        return None  # such versions cannot be compared, so the wait might never end
+        return None  # non-numeric resourceVersions cannot be ordered, so the wait might never end
     if informer.namespaces and target.namespace not in informer.namespaces:
         return None
     return _until(is_listed, partial(_wait_for_write, cache, stored))
 
 
 def _wait_for_write(cache: Cache, stored: Object, timeout: float) -> None:
-    """Wait for the event of a write. If the selectors exclude `stored`, there is one only if it leaves the cache."""
+    """Wait for the watch event of a write.
+
+    If the cache's selectors exclude `stored`, an event arrives only if the object was cached and now leaves the cache.
+    """
     cached = cache.get(stored.key) if cache.informer.has_synced(stored.namespace) else None
     is_cached = cached is not None and cached.uid == stored.uid
     if is_cached or cache.selects(stored):
@@ -117,5 +123,8 @@ def _wait_for_write(cache: Cache, stored: Object, timeout: float) -> None:
 
 
 def _until(is_listed: Callable[[], bool], wait: Wait) -> Wait:
-    """Skip `wait` once the cache has a list from after the write: what that list lacks will never arrive."""
+    """Return a function that calls `wait`, unless the cache has relisted since the write.
+
+    If that list does not show the write, no later event will show it either.
+    """
     return lambda timeout: None if is_listed() else wait(timeout)

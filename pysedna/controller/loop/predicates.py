@@ -1,8 +1,8 @@
 """Predicates: filter the events that make a controller reconcile.
 
-A predicate takes an `informers.Event` and returns True to let it pass. The `*_changed` predicates filter only updates;
-additions and deletions pass, and the start of a deletion that waits for finalizers. Combine predicates with `any_of`,
-`all_of` and `negate`.
+A predicate takes an `informers.Event` and returns True to let it pass. The `*_changed` predicates filter only updates.
+They always pass additions, deletions, and the update that sets the deletionTimestamp of an object with finalizers.
+Combine predicates with `any_of`, `all_of` and `negate`.
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ def _changed(event: Event, read: Callable[[Object], Any]) -> bool:
 
 
 def generation_changed(event: Event) -> bool:
-    """Drop updates that do not change the spec, only status, labels, annotations, finalizers or owners.
+    """Drop updates that leave the spec unchanged, such as updates of status, labels, annotations, finalizers or owners.
 
-    It is controller-runtime's ``GenerationChangedPredicate``. Some kinds, such as ConfigMap, have no generation.
+    This is controller-runtime's ``GenerationChangedPredicate``. Some kinds, such as ConfigMap, have no generation.
 
-    :param event: passes in any case if it is an addition, a deletion, or the start of one
+    :param event: the event to filter. Additions, deletions and updates that set the deletionTimestamp always pass
     """
     return _changed(event, lambda obj: (obj.uid, obj.generation))
 
@@ -38,11 +38,11 @@ def generation_changed(event: Event) -> bool:
 def field_changed(path: str) -> Predicate:
     """Drop updates that do not change a field. A missing field counts as null.
 
-    With "metadata.labels", "metadata.annotations" or "metadata.resourceVersion", it is controller-runtime's
+    With the path "metadata.labels", "metadata.annotations" or "metadata.resourceVersion", this is controller-runtime's
     ``LabelChangedPredicate``, ``AnnotationChangedPredicate`` or ``ResourceVersionChangedPredicate``.
 
-    :param path: names joined by dots, such as "status.phase"
-    :raises ValueError: a name in `path` is empty, or it is written with brackets or slashes
+    :param path: field names joined by dots, such as "status.phase"
+    :raises ValueError: `path` has an empty field name, or is written with brackets or slashes
     """
     names = split_path(path)
 
@@ -56,17 +56,17 @@ def field_changed(path: str) -> Predicate:
 
 
 def label_selector(selector: Labels) -> Predicate:
-    """Pass events of objects that match the selector; for an update, the new state counts.
+    """Pass events of objects that match the selector. For an update, only the new state is checked.
 
     :param selector: a string such as "app in (a,b),!x", or a mapping or model with matchLabels and matchExpressions
-    :raises ValueError: it is invalid
+    :raises ValueError: the selector is invalid
     """
     parsed = LabelSelector.of(selector)
     return lambda event: parsed.matches(event.object.labels)
 
 
 def owned_by(kind: Kind) -> Predicate:
-    """Pass events of objects that an object of that kind controls, or did before an update.
+    """Pass events of objects whose controller owner is of the given kind. For an update, both states are checked.
 
     :param kind: the model class or (api_version, kind) of the owner; the version is ignored
     """
@@ -76,18 +76,18 @@ def owned_by(kind: Kind) -> Predicate:
 
 @checked
 def any_of(*predicates: Predicate) -> Predicate:
-    """Pass events that at least one of the predicates passes; without predicates, none.
+    """Pass events that at least one of the predicates passes. Without predicates, no event passes.
 
-    :param predicates: called in order, until the result is certain
+    :param predicates: called in order, until one of them passes the event
     """
     return lambda event: any(predicate(event) for predicate in predicates)
 
 
 @checked
 def all_of(*predicates: Predicate) -> Predicate:
-    """Pass events that all of the predicates pass; without predicates, all.
+    """Pass events that all of the predicates pass. Without predicates, every event passes.
 
-    :param predicates: called in order, until the result is certain
+    :param predicates: called in order, until one of them drops the event
     """
     return lambda event: all(predicate(event) for predicate in predicates)
 
@@ -96,7 +96,7 @@ def all_of(*predicates: Predicate) -> Predicate:
 def negate(predicate: Predicate) -> Predicate:
     """Pass events that the predicate drops.
 
-    :param predicate: inverted for all events, including additions and deletions
+    :param predicate: the predicate to invert. Its result is inverted for all events, including additions and deletions
     """
     return lambda event: not predicate(event)
 
@@ -108,10 +108,10 @@ def owners(
     """Return a mapping for `Watch` from an object to its owners, like controller-runtime's ``EnqueueRequestForOwner``.
 
     :param kind: the model class or (api_version, kind) of the owner; the version is ignored
-    :param cluster_scoped: the owner has no namespace
+    :param cluster_scoped: whether the owner's kind is cluster-scoped
     :param controller_only: ignore owners that are not the object's controller
     """
-    wanted = kind_of(kind).group, kind_of(kind).kind
+    owner_kind = kind_of(kind).group, kind_of(kind).kind
 
     def map_to_owners(obj: ObjectLike) -> list[ObjectKey]:
         expect_field(obj, "metadata.ownerReferences")
@@ -120,7 +120,7 @@ def owners(
         return [
             ObjectKey(namespace, reference.name)
             for reference in obj.owner_references
-            if (reference.group, reference.kind) == wanted and (reference.controller or not controller_only)
+            if (reference.group, reference.kind) == owner_kind and (reference.controller or not controller_only)
         ]
 
     return map_to_owners

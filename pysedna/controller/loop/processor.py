@@ -1,7 +1,7 @@
 """`Processor`: what a worker does with one key from the queue.
 
-It checks that the reconcile may start, calls the handler, counts and logs the outcome, and queues the key again if
-`result.decide` says so. It has no threads, so the `Driver` of tests can call it too.
+The processor checks that the reconcile may start, calls the handler, counts and logs the outcome, and queues the key
+again if `result.decide` says so. It starts no threads, so the `Driver` that tests use can call it too.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ from workqueue import Clock, Statistics, WorkQueue
 
 _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
-_CACHE_SECONDS = 1.0  # how long a worker waits for a cache to show the last writes, and when it tries again
+_CACHE_SECONDS = 1.0  # how long a worker waits for a cache to show the last writes, and the delay before it retries
 _SYNC_SECONDS = 10.0  # how long a reconcile waits for the first list of a cache that the controller does not watch
 _ABANDONED = Decision(Ending.ABANDONED)
 _UNTRACED = nullcontext(lambda outcome: None)
@@ -49,9 +49,9 @@ Handler = Callable[[ObjectKey, Attempt], object]
 
 @dataclass(frozen=True, slots=True)
 class ControllerStatus:
-    """A snapshot of a controller. `last_error` is the latest failure.
+    """A snapshot of a controller's state. `last_error` is the message of the latest failure.
 
-    `runs`, `failures` and `seconds`, the total duration of the reconciles, count from its creation.
+    `runs`, `failures` and `seconds` (the total duration of the reconciles) are totals since the controller was created.
     """
 
     name: str
@@ -65,7 +65,7 @@ class ControllerStatus:
 
 
 class Processor:
-    """Reconciles one key at a time for each thread that calls it. The parameters are described in `Controller`."""
+    """Reconciles keys on the threads that call it, one key per call. The parameters are described in `Controller`."""
 
     def __init__(
         self,
@@ -99,7 +99,7 @@ class Processor:
         self._lock = threading.Lock()
         self._active = self._runs = 0
         self._seconds = 0.0
-        # IDs count up from a random one. Reading random bytes each time would hand the interpreter to other threads.
+        # Reconcile IDs are a random prefix and a counter. Reading random bytes for each ID would release the GIL.
         self._id_prefix = str(uuid.uuid4())[:-12]
         self._count = metrics.register(name, workers, lambda: self._active)
 
@@ -146,7 +146,7 @@ class Processor:
         return TypeError(f"reconcile must return a Result or None, not {type(result).__name__}")
 
     def new_attempt(self, key: ObjectKey, stop: threading.Event, reconcile_id: str) -> Attempt:
-        """Return the client, the deadline and the log for one reconcile of a key."""
+        """Return a new `Attempt`, with the client, the deadline and the logger for one reconcile of a key."""
         return Attempt(
             self._client,
             stop=stop,
@@ -172,7 +172,7 @@ class Processor:
                 self._failures.forget(key)
 
     def _may_start(self, key: ObjectKey) -> bool:
-        """Whether `key` can be reconciled now. If not, it is queued again."""
+        """Return whether `key` can be reconciled now. If it cannot, queue it again."""
         for cache in self._caches:
             if cache.holds_back(key):
                 self._queue.add_after(key, _CACHE_SECONDS)
@@ -216,7 +216,7 @@ class Processor:
         return self.new_attempt(key, stop, f"{self._id_prefix}{number:012x}")
 
     def _end(self, attempt: Attempt, decision: Decision, took: float) -> Decision:
-        """Count a reconcile that has taken `took` seconds. Return `decision`, marked if the reconcile was too slow."""
+        """Count a reconcile that took `took` seconds. Return `decision`, with `timed_out` set if it took too long."""
         if self._timeout is not None and took > self._timeout:
             decision = replace(decision, timed_out=True)
         self._count(decision, took)
@@ -248,7 +248,7 @@ class Processor:
             self.resync.schedule(key, resync_within)
 
     def _require_sync(self, informer: SharedInformer) -> None:
-        """Keep a reconcile from reading a cache that has not synced, such as that of another controller."""
+        """Wait for a cache to sync before a reconcile reads it. The cache may belong to another controller."""
         if not any(cache.informer is informer and cache.is_absent() for cache in self._caches):
             informer.wait_for_sync(min(_SYNC_SECONDS, self._timeout or math.inf), fail_fast=True)
 
@@ -257,14 +257,14 @@ class Processor:
 
 
 class Throttle:
-    """Keeps `interval` seconds between the reconciles of each key. Remembers only keys that have to wait."""
+    """Enforces `interval` seconds between two reconciles of a key. Keys are forgotten once the interval has passed."""
 
     def __init__(self, interval: float, now: Callable[[], float]) -> None:
         self._starts: TTLCache[ObjectKey, float] = TTLCache(math.inf, interval, now)
 
     def start(self, key: ObjectKey) -> float:
-        """Return 0 and remember the reconcile if `key` may run now; else return the seconds until it may."""
-        with self._starts.timer as now:  # the cache sees the same time throughout
+        """Return the seconds until `key` may be reconciled. If it may start now, record the start and return 0."""
+        with self._starts.timer as now:  # freezes the cache's clock, so the entry cannot expire within this block
             if key in self._starts:
                 return float(self._starts[key] + self._starts.ttl - now)
             self._starts[key] = now

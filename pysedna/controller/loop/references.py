@@ -1,4 +1,4 @@
-"""`named_by`: maps an object to those of the controller's kind that refer to it, through an index of their cache."""
+"""`named_by`: maps a changed object to the reconciled objects that refer to it by name, using a cache index."""
 
 from __future__ import annotations
 
@@ -18,17 +18,20 @@ Names = Callable[[Any], Name | Iterable[Name]]
 
 @dataclass(frozen=True, slots=True)
 class NamedBy:
-    """The result of `named_by`. The manager turns it into a mapping, because that needs the controller's cache."""
+    """The result of `named_by`. The manager turns it into a mapping later, once the controller's cache exists."""
 
     field: str | Names
-    via: Any = None  # a `Watch`, whose module imports this one
+    via: Any = None  # a `Watch`, which cannot be imported here because its module imports this module
 
     def bind(self, referrers: SharedInformer, model: type[Any], to_keys: Any) -> Callable[[Object], list[ObjectKey]]:
-        """Index the cache of the objects with the field, and return a mapping that passes them to `to_keys`."""
+        """Index `referrers` by the objects that they refer to, and return the mapping for the watch.
+
+        The mapping looks up the referrers of a changed object in the index, and passes each referrer to `to_keys`.
+        """
         if isinstance(self.field, str) and model is not Object:
             _check_path(msgspec.inspect.type_info(model), self.field.removeprefix(".").split("."))
         lister = referrers.lister
-        index = f"named_by-{id(self)}-{id(model)}"  # several watches may share it
+        index = f"named_by-{id(self)}-{id(model)}"  # several watches may share this index
         if index not in lister.index_names():
             referrers.add_index(index, lambda obj: [*self._targets(obj, model)])
         return lambda target: [key for obj in lister.by_index(index, str(target.key)) for key in to_keys(obj)]
@@ -41,23 +44,26 @@ class NamedBy:
 
 @checked
 def named_by(field: str | Names, *, via: object = None) -> NamedBy:
-    """Return a mapping for `Watch` from an object to those of the controller's kind that name it.
+    """Return a mapping for `Watch` from an object to the objects of the controller's kind that refer to it by name.
 
-    They are reconciled when it is created, changed or deleted. A name refers to the namespace of the object that has
-    it, or to a cluster-scoped object. In controller-runtime, this takes a field index and a map function.
+    The referring objects are reconciled when the watched object is created, changed or deleted. A name refers to an
+    object in the same namespace as the referring object, or to a cluster-scoped object. In controller-runtime, you
+    would need a field index and a map function for this.
 
-    A path has the names of the manifest, not those of Python. If the controller's kind is a struct or dataclass that
-    lacks the field, adding the controller raises ValueError.
+    A path uses the field names of the manifest, not the Python attribute names. If the controller's kind is a struct
+    or dataclass that lacks the field, adding the controller raises ValueError.
 
     >>> from pysedna.controller import Watch
     >>> secrets = Watch(("v1", "Secret"), named_by("spec.volumes.secret.secretName"))
     >>> issuers = Watch(("cert-manager.io/v1", "Issuer"), named_by("spec.issuerRef"))
     >>> keys_of_issuers = Watch(("v1", "Secret"), named_by("spec.ca.secretName", via=issuers))
 
-    :param field: a path, which may lead through lists, to a name or to an object with ``name`` and perhaps
-        ``namespace``. Or a fast function of the reconciled object that returns a name, an `ObjectKey`, several, or None
-    :param via: another `Watch` of the controller, for a reference over two steps. `field` is then one of its objects
-    :raises ValueError: the path has brackets or an empty name
+    :param field: the path of the reference, which may lead through lists. The value there is a name, or an object with
+        ``name`` and optionally ``namespace``. Instead of a path, you can pass a fast function that takes the reconciled
+        object and returns a name, an `ObjectKey`, several of these, or None
+    :param via: another `Watch` of the controller, for an indirect reference. `field` is then read from the objects of
+        that watch, which are in turn mapped to the reconciled objects
+    :raises ValueError: the path has brackets or an empty field name
     """
     if isinstance(field, str) and ("[" in field or not all(field.removeprefix(".").split("."))):
         raise ValueError(f'field: expected a path without brackets such as "spec.secretName", got {field!r}')
@@ -66,7 +72,7 @@ def named_by(field: str | Names, *, via: object = None) -> NamedBy:
 
 
 def _check_path(schema: msgspec.inspect.Type, path: Sequence[str]) -> None:
-    """Raise ValueError if a class on `path` lacks the next field. A misspelled path would silently match nothing."""
+    """Raise ValueError if `path` has a field that the model lacks. A misspelled path would silently match nothing."""
     match schema:
         case (
             msgspec.inspect.Metadata(type=inner)
@@ -91,7 +97,7 @@ def _keys(value: Any, path: Sequence[str], namespace: str) -> Iterator[str]:
         case ObjectKey():
             yield str(value)
         case str() if not path:
-            yield from {value, str(ObjectKey(namespace, value))}  # the scope of the kind is not known here
+            yield from {value, str(ObjectKey(namespace, value))}  # the target may be cluster-scoped or namespaced
         case Mapping() if path:
             yield from _keys(value.get(path[0]), path[1:], namespace)
         case Mapping():

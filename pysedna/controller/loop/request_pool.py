@@ -1,12 +1,12 @@
-"""Sends the independent requests of a reconcile side by side, so that they wait for the network together.
+"""Sends the independent requests of a reconcile concurrently, so that their network waits overlap.
 
 The requests form one list of tasks. The thread of the reconcile takes tasks from that list until it is empty, and asks
-the pool for helpers that do the same. If all helpers are busy, the reconcile does all its tasks itself, so it never
-waits for another reconcile.
+the pool for helper threads that do the same. If all helpers are busy, the reconcile runs all its tasks itself, so it
+never waits for another reconcile.
 
 Helpers save time only while a request waits for the network. If the server answers within a few milliseconds and other
-reconciles are sending requests too, CPU time is the limit, and switching threads would cost more of it. A reconcile
-then asks for no helpers.
+reconciles are sending requests too, the CPU is the bottleneck, and switching threads would only cost more CPU time. In
+that case a reconcile asks for no helpers.
 """
 
 from __future__ import annotations
@@ -22,15 +22,15 @@ from contextvars import copy_context
 
 Task = Callable[[], None]
 RunAll = Callable[[Sequence[Task]], None]
-"""Calls tasks in any order. When it returns or raises, none of them is running."""
+"""A function that runs tasks in any order. When it returns or raises, none of the tasks is still running."""
 
 THREADS = 16
-_FAST = 0.005  # seconds; a request that takes less shows that the server answers fast
-_FAST_FOR = 1.0  # seconds for which one such request counts
+_FAST = 0.005  # seconds; if a request takes less than this, the server is considered fast
+_FAST_FOR = 1.0  # seconds for which the server is considered fast after such a request
 
 
 def one_by_one(tasks: Sequence[Task]) -> None:
-    """A `RunAll` that uses no other thread."""
+    """Run the tasks one after another on the calling thread. This is a `RunAll`."""
     for task in tasks:
         task()
 
@@ -45,7 +45,7 @@ class RequestPool:
         self._fast_until = -math.inf
 
     def run_all(self, tasks: Sequence[Task]) -> None:
-        """A `RunAll`. If a task raises, the tasks that have not begun are dropped."""
+        """Run the tasks concurrently, as a `RunAll`. If a task raises, the tasks that have not started are dropped."""
         if not tasks:
             return
         is_limited_by_cpu = bool(self._callers) and self._now() < self._fast_until
@@ -59,7 +59,7 @@ class RequestPool:
                 wait(working)
             self._callers.discard(threading.get_ident())
         for helper in working:
-            helper.result()  # raises what its task has raised
+            helper.result()  # raises the exception of a task that failed on this helper
 
     def _ask_for_helpers(self, remaining: deque[Task], count: int) -> list[Future[None]]:
         helpers = []

@@ -1,6 +1,6 @@
 """`Result`, the return value of a reconcile, and the rules for what happens to its key afterwards.
 
-`decide` holds these rules as a pure function; `Controller` applies its decision and counts it.
+`decide` implements these rules as a pure function. The controller applies the decision and records it in the metrics.
 """
 
 from __future__ import annotations
@@ -13,7 +13,8 @@ from leaderelection import NotLeading
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
 from workqueue.clock import validate_delay
 
-# Bugs in the reconcile, which would panic in Go. Counted separately, retried like any other error.
+# Exceptions that indicate a bug in the reconcile, and would be panics in Go. They have their own metric, but are
+# retried like any other error.
 PROGRAMMING_ERRORS = (
     ArithmeticError,
     AssertionError,
@@ -30,8 +31,8 @@ PROGRAMMING_ERRORS = (
 class Result:
     """What happens after a successful reconcile, like controller-runtime's ``reconcile.Result``.
 
-    :param requeue_after: seconds until the key is reconciled again; 0 means at once, None at the next change
-    :param priority: the priority of that reconcile; None keeps the current one
+    :param requeue_after: seconds until the key is reconciled again. 0 means at once, and None means at the next change
+    :param priority: the priority of the next reconcile. None keeps the current priority
     :raises ValueError: `requeue_after` is negative or not finite
     """
 
@@ -50,7 +51,7 @@ class Ending(enum.Enum):
     ERROR = "error"
     REQUEUE = "requeue"
     REQUEUE_AFTER = "requeue_after"
-    ABANDONED = "abandoned"  # not counted: prevented or interrupted by a shutdown or a lost lease
+    ABANDONED = "abandoned"  # a shutdown or a lost lease prevented or interrupted the reconcile; not counted
 
 
 class Requeue(enum.Enum):
@@ -88,12 +89,14 @@ _SUCCESS = Decision(Ending.SUCCESS, forget=True)
 def decide(outcome: Result | Exception | None) -> Decision:
     """Decide what happens to a key after its reconcile returned or raised `outcome`.
 
-    - An exception queues the key again with backoff; `TerminalError` forgets its failures and does not queue it.
-    - A `TemporaryError` with a delay queues it after that time.
-    - A timeout is an error like others. After a shutdown or a lost lease the key is queued again but not counted (a
-      stopped queue ignores it).
-    - `requeue_after` forgets the failures and queues the key again after that time, with the given or its old priority.
-    - None or an empty `Result` forgets the failures and does not queue the key.
+    - An exception queues the key again with backoff. A `TerminalError` instead resets the backoff and does not queue
+      the key.
+    - A `TemporaryError` with a delay queues the key after that delay.
+    - A timeout is treated like any other error.
+    - After a shutdown or a lost lease, the reconcile is not counted and the key is queued again. A queue that has shut
+      down ignores the key.
+    - `requeue_after` resets the backoff and queues the key after that time, with the given or its previous priority.
+    - None or an empty `Result` resets the backoff and does not queue the key.
     """
     if isinstance(outcome, Exception):
         return _after_error(outcome)

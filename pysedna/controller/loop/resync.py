@@ -2,7 +2,8 @@
 
 A reconcile may have seen a state that no event will ever show, such as a child that was created and deleted while the
 watch was down. So all keys are queued again when events were lost. As a safety net, a key is also queued when it has
-been at rest for a whole period. Only keys that were reconciled before count: the predicates may exclude the others.
+not been reconciled for a whole resync period. Only keys that were reconciled before are tracked, because the predicates
+may exclude the other keys.
 """
 
 from __future__ import annotations
@@ -15,31 +16,32 @@ from collections.abc import Callable
 from informers import ObjectKey
 
 _JITTER = 0.1  # as in controller-runtime
-_SCANS = 500  # per period
+_SCANS = 500  # how many times per period all keys are checked
 
 
 class Resync:
-    """When each key is due. Thread-safe.
+    """Tracks when the resync of each key is due. Thread-safe.
 
-    :param period: seconds; 0 for never
+    :param period: the resync period in seconds; 0 means never
     """
 
     def __init__(self, period: float, now: Callable[[], float]) -> None:
         self._period, self._now = period or math.inf, now
         self._lock = threading.Lock()
         self._due: dict[ObjectKey, float] = {}
-        self._early: set[ObjectKey] = set()  # the few that are due before their period ends, and cannot wait for a scan
+        # The few keys that are due before their period ends. They are checked more often than the full scan runs.
+        self._early: set[ObjectKey] = set()
         self._next_scan = -math.inf
         self._random = random.Random()
 
     def suspend(self, key: ObjectKey) -> None:
-        """Remember a key whose reconcile begins. It is not due before `schedule` is called."""
+        """Remember a key whose reconcile is starting. The key does not become due until `schedule` is called."""
         with self._lock:
             self._due[key] = math.inf
             self._early.discard(key)
 
     def schedule(self, key: ObjectKey, within: float = math.inf) -> None:
-        """Make a key due in about one period, or in `within` seconds if that is sooner, unless it was forgotten."""
+        """Make a key due in about one period, or in `within` seconds if that is sooner. Ignore a forgotten key."""
         with self._lock:
             if key in self._due:
                 period = self._period * self._random.uniform(1 - _JITTER, 1 + _JITTER)

@@ -14,27 +14,28 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 Lifespan = Callable[[Any], AbstractContextManager[T] | AbstractAsyncContextManager[T]]
-"""A function of the manager that returns a context manager, plain or async."""
+"""A function that takes the manager and returns a synchronous or asynchronous context manager."""
 Values = Mapping[Lifespan[Any], Any]
 
-REQUESTS = 32  # requests of coroutines that can be under way, besides one per worker
+REQUESTS = 32  # how many requests of coroutines can be in flight at once, in addition to one per worker
 
 
 class Runtime:
     """A runnable that keeps the lifespans open while it runs. Thread-safe.
 
-    :param manager: the argument of the lifespans
-    :param on_early_end: called with the cause if a lifespan ends early, as a task group may. The others stay open
+    :param manager: passed to each lifespan function
+    :param on_early_end: called with the cause if a lifespan ends early, for example because its task group has failed.
+        The other lifespans stay open
     """
 
     name = "lifespan"
 
     def __init__(self, manager: object, name: str, on_early_end: Callable[[BaseException], None]) -> None:
         self.values: dict[Lifespan[Any], Any] = {}
-        """Of the lifespans that are open. One that has a value beforehand is not run."""
+        """The value of each open lifespan. A lifespan that already has a value at startup is not run."""
         self.lifespans: list[Lifespan[Any]] = []
         self.threads = REQUESTS
-        """The size of the loop's pool. It counts until the loop is first used."""
+        """The size of the event loop's thread pool. Changing it has no effect once the loop has started."""
         self.is_open = threading.Event()
         self._manager, self._name = manager, name
         self._loop: EventLoop | None = None
@@ -43,7 +44,7 @@ class Runtime:
         self._on_early_end = on_early_end
 
     def use_stand_ins(self, stand_ins: Values | None) -> None:
-        """Give lifespans these values instead of running them. Raises ValueError for a lifespan that was not added."""
+        """Use these values instead of running their lifespans. Raises ValueError for a lifespan that was not added."""
         for lifespan, value in (stand_ins or {}).items():
             if lifespan not in self.lifespans:
                 raise ValueError(f"lifespans: setup does not pass {lifespan!r} to manager.lifespan")
@@ -51,7 +52,7 @@ class Runtime:
 
     def loop(self) -> EventLoop:
         """Return the event loop, which is started on first use."""
-        from pysedna.controller.loop.event_loop import EventLoop  # here, because few controllers need asyncio
+        from pysedna.controller.loop.event_loop import EventLoop  # imported lazily: few controllers need asyncio
 
         with self._loop_lock:
             if self._loop is None:
@@ -65,9 +66,12 @@ class Runtime:
 
     @contextmanager
     def opened(self, stop: threading.Event | None = None) -> Iterator[None]:
-        """Enter the lifespans, unless they are open. The last block to end leaves them, and closes the loop.
+        """Keep the lifespans open for the duration of the ``with`` block.
 
-        :param stop: cancels a lifespan that is async and still starting
+        Several blocks may overlap. The first one enters the lifespans. The last one to end exits them and closes the
+        event loop.
+
+        :param stop: when set, cancels an async lifespan that is still starting
         """
         with self._lock:
             if not self._users:
@@ -93,7 +97,8 @@ class Runtime:
                 elif not isinstance(block, AbstractContextManager):
                     raise TypeError(f"the lifespan {_name(lifespan)} must return a context manager, not {block!r}")
                 self.values[lifespan] = block.__enter__()
-                stack.callback(block.__exit__, None, None, None)  # it must not see, and so swallow, another's error
+                # Pass no exception to `__exit__`, so that a lifespan cannot swallow an error raised elsewhere.
+                stack.callback(block.__exit__, None, None, None)
                 stack.callback(self.values.pop, lifespan)
             return stack.pop_all()
 
@@ -105,7 +110,7 @@ class Runtime:
 
 
 def value_of(values: Values, lifespan: Lifespan[T]) -> T:
-    """Return the value of an open lifespan. Raises ControllerError."""
+    """Return the value of a lifespan. Raises ControllerError if the lifespan is not open."""
     try:
         return cast(T, values[lifespan])
     except KeyError:

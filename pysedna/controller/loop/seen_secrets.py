@@ -1,4 +1,4 @@
-"""Remembers the Secrets that one reconcile has read or written, to keep their values out of what it reports."""
+"""Remembers the Secrets that one reconcile has read or written, so that its reports can omit their values."""
 
 from __future__ import annotations
 
@@ -15,16 +15,19 @@ from informers.redaction import redact
 
 SECRET = ("v1", "Secret")
 _LIMIT = 10_000
-_BODIES = 16  # of responses, which are kept until they are decoded
+_BODIES = 16  # how many response bodies are collected before they are decoded
 
 
 class SeenSecrets:
-    """The latest Secrets of a reconcile. They are decoded only if it fails, or sends many requests as a task may."""
+    """The Secrets that a reconcile has most recently read or written.
+
+    They are decoded only if the reconcile fails, or if it sends many requests, as a long-running task may.
+    """
 
     def __init__(self) -> None:
         self._seen: deque[Mapping[str, Any]] = deque(maxlen=_LIMIT)
         self._bodies: list[bytes] = []
-        self._decoded: dict[str, None] = {}  # from earlier bodies, the latest last
+        self._decoded: dict[str, None] = {}  # the values decoded from earlier bodies, oldest first
         self._lock = threading.Lock()
 
     def add(self, kind: tuple[str, str], *objects: Mapping[str, Any] | bytes) -> None:
@@ -43,23 +46,29 @@ class SeenSecrets:
                 self._decoded, self._bodies = dict.fromkeys(earlier[-_LIMIT:]) | latest, []
 
     def values(self) -> set[str]:
-        """Return each value as text, by line, as the repr of its bytes, and in base64. `redact` knows the escapes."""
+        """Return each Secret value as text, as separate lines, as the repr of its bytes, and in base64.
+
+        Escaped forms are not included, because `redact` handles them.
+        """
         with self._lock:
             return {*self._decoded, *_values(self._bodies), *_values(self._seen)}
 
     def redact(self, text: str) -> str:
-        """Return `text` without credentials and these values, and without lone surrogates, which JSON cannot carry."""
+        """Return `text` without credentials and Secret values. Escape lone surrogates, which JSON cannot carry."""
         return self.redactor()(text)
 
     def redactor(self, public: Collection[str] = ()) -> Callable[[str], str]:
-        """Return `redact` for many texts. It removes the values seen so far, except those in `public`."""
+        """Return a function like `redact`, for use on many texts.
+
+        The function removes the Secret values seen so far, except those in `public`.
+        """
         values = self.values().difference(public)
         return lambda text: redact(text, values).encode(errors="backslashreplace").decode()
 
 
 def _values(objects: Iterable[Mapping[str, Any] | bytes]) -> Iterator[str]:
     for seen in objects:
-        with suppress(ValueError, TypeError, AttributeError):  # a malformed one must not hide the failure
+        with suppress(ValueError, TypeError, AttributeError):  # a malformed Secret must not hide the reconcile's error
             body = msgspec.json.decode(seen) if isinstance(seen, bytes) else seen
             for secret in body.get("items") or [body]:
                 yield from _spellings(secret)
@@ -70,4 +79,5 @@ def _spellings(secret: Mapping[str, Any]) -> Iterator[str]:
     for value in (*values, *map(base64.b64decode, (secret.get("data") or {}).values())):
         text = value.decode(errors="replace").strip()
         yield from (text, repr(value)[2:-1], base64.b64encode(value).decode())
-        yield from map(str.strip, text.splitlines())  # a copy may be indented, and a parser quotes a single line
+        # Also yield each line, because a copy of the value may be indented, and a parser's error quotes a single line.
+        yield from map(str.strip, text.splitlines())

@@ -1,8 +1,8 @@
 """The OpenTelemetry span of a reconcile. Imported only when the program has configured a tracer provider.
 
-Each reconcile starts a trace, because the queue merges the events that led to it. The span is the current one during
-the reconcile, also in its coroutines, so requests (`informers.support.tracing`) and the user's own spans become its
-children.
+Each reconcile starts a new trace, because the queue merges the events that led to the reconcile. The span is the
+current span during the reconcile, including in its coroutines. So the spans of requests (`informers.support.tracing`)
+and the user's own spans become its children.
 """
 
 import traceback
@@ -40,7 +40,7 @@ def traced(
         f"reconcile {controller}",
         TraceContext(),
         attributes=attributes,
-        record_exception=False,  # OpenTelemetry would not redact it
+        record_exception=False,  # OpenTelemetry would record the exception without redacting secrets
         set_status_on_exception=False,
     ) as span:
         yield partial(_record_outcome, span, attempt)

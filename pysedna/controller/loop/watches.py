@@ -1,7 +1,7 @@
 """Maps the events of informers to the keys that a controller queues, and to their priority. Pure functions.
 
-Work that arrives in bulk gets a lower priority, so that a restart, a relist or a Secret that thousands of objects name
-does not delay the object that has just changed.
+Work that arrives in bulk gets a lower priority. Examples are a restart, a relist, or a change of a Secret that
+thousands of objects refer to. Such work then does not delay an object that has just changed.
 """
 
 from __future__ import annotations
@@ -21,7 +21,8 @@ ALL_NAMESPACES = ""  # as metav1.NamespaceAll
 LOW_PRIORITY = -100
 _BULK_PRIORITY = -50  # after single changes, but before the objects that have probably not changed
 _FEW_KEYS = 10  # an event that maps to more keys is bulk work
-Map = Callable[[Object], Iterable[ObjectKey]]  # not KeyLike: a single string would be an iterable of those
+# The items are ObjectKey and not KeyLike, because a single string would type-check as an Iterable[KeyLike].
+Map = Callable[[Object], Iterable[ObjectKey]]
 
 
 @checked
@@ -31,13 +32,15 @@ class CacheOptions:
 
     `Watch` and `Owns` take the same keywords. Controllers that give the same options share a cache.
 
-    :param labels: a selector such as ``"app=web"``, or as a spec has it; an object that stops matching leaves the cache
-    :param fields: a selector such as ``"spec.nodeName=edge-1"``; the server supports only a few fields per kind
-    :param namespaces: replaces those of the manager; `ALL_NAMESPACES` for all
+    :param labels: a label selector, either a string such as ``"app=web"`` or the structured form used in specs. An
+        object that stops matching is removed from the cache
+    :param fields: a field selector such as ``"spec.nodeName=edge-1"``. The server supports only a few fields per kind
+    :param namespaces: the namespaces to cache, instead of the manager's namespaces. `ALL_NAMESPACES` means all
     :param metadata_only: fetch and cache the objects without spec, data and status
     :param managed_fields: keep metadata.managedFields, even if the client drops them
-    :param transform: applied to each object before it is cached; must be fast and keep the key
-    :param optional: run while the server does not serve the kind, and reconcile everything again when it appears
+    :param transform: applied to each object before it is cached. It must be fast, and must not change the object's key
+    :param optional: let the controller run even if the server does not serve the kind. When the kind appears, all
+        objects are reconciled again
     """
 
     labels: Labels = None
@@ -66,25 +69,28 @@ class CacheOptions:
 @checked
 @dataclass(frozen=True)
 class Owns(CacheOptions):
-    """A kind of children, with the keywords of `CacheOptions`. An entry for ``owns=``.
+    """An entry for ``owns=``: a kind of child objects, with options. It also takes the keywords of `CacheOptions`.
 
     >>> certificates = Owns(("cert-manager.io/v1", "Certificate"), optional=True)
 
     :param kind: the model class or (api_version, kind)
-    :param predicates: filter events; all of them must pass
-    :param update: with False, `Context.apply_children` creates such a child but never changes its content. Edits of
-        the metadata of one from `Context.children` are still written
+    :param predicates: filter the events of the children. An event must pass all of them
+    :param update: if False, `Context.apply_children` creates a child of this kind but never changes its content. If
+        you edit the metadata of a child that you got from `Context.children`, that edit is still written
     :param replace: delete a child and create it again if its manifest changes an immutable field, as in a Job. A
-        StatefulSet is replaced when it is at rest, and keeps its claims and the pods that it can adopt; a larger volume
-        needs no replacement. A claim, a volume, a Namespace or a CRD is never replaced
-    :param prune: whether a child is deleted when it is no longer desired. By default it is, unless it may hold data: a
-        claim, a volume, a Namespace, a CRD, or a Secret with ``update=False``
-    :param keep: whether a child is never deleted, not even with its owner. By default only a CRD is kept. The
-        annotation ``pysedna.io/keep`` ("true" or "false") or ``helm.sh/resource-policy: keep`` decides for one child
-    :param strict: with False, a child with an unknown field or a duplicate port or variable, which server-side apply
-        refuses, is created all the same. Applying that manifest to an existing child still fails
-    :param ready: takes the place of `readiness`. It gets a child, as a model if `kind` is a class, and returns a bool
-        or a `Readiness`
+        StatefulSet is replaced only when that is safe, for example not while a partition holds back a rollout. Its
+        PersistentVolumeClaims are kept, and so are the pods that the new StatefulSet can adopt. Enlarging its volumes
+        needs no replacement. PersistentVolumeClaims, PersistentVolumes, Namespaces and CRDs are never replaced
+    :param prune: whether a child is deleted when it is no longer desired. By default, all children are pruned except
+        those that may hold data: PersistentVolumeClaims, PersistentVolumes, Namespaces, CRDs, and Secrets with
+        ``update=False``
+    :param keep: whether a child is never deleted, not even when its owner is deleted. By default only CRDs are kept. To
+        override this for a single child, annotate it with ``pysedna.io/keep`` ("true" or "false") or with
+        ``helm.sh/resource-policy: keep``
+    :param strict: server-side apply rejects a manifest with an unknown field, or a duplicate port or environment
+        variable. If False, such a child is created anyway. Applying that manifest to an existing child still fails
+    :param ready: a readiness check to use instead of `readiness`. It takes a child (a model if `kind` is a class), and
+        returns a bool or a `Readiness`
     :raises ValueError: the options contradict each other
     """
 
@@ -109,9 +115,9 @@ class Owns(CacheOptions):
 @checked
 @dataclass(frozen=True)
 class Watch(CacheOptions):
-    """A further kind whose events make a controller reconcile, like ``Watches`` of controller-runtime's builder.
+    """An additional kind whose events make a controller reconcile, like ``Watches`` of controller-runtime's builder.
 
-    It takes the keywords of `CacheOptions`. To reconcile the object that a label of a Secret names:
+    It also takes the keywords of `CacheOptions`. This example reconciles the object whose name is in a Secret's label:
 
     >>> from informers import ObjectKey
     >>> secrets = Watch(
@@ -121,10 +127,11 @@ class Watch(CacheOptions):
     ... )
 
     :param kind: the model class or (api_version, kind)
-    :param map: returns the keys to reconcile for an object; called for the old and the new state of an update. Or the
-        result of `named_by`, or `every_object`
-    :param predicates: filter events; all of them must pass
-    :param observers: called with every event before the predicates are, to note what the cache will not show later
+    :param map: a function that returns the keys to reconcile for an object. For an update, it is called with both the
+        old and the new state. You can also pass the result of `named_by`, or `every_object`
+    :param predicates: filter the events. An event must pass all of them
+    :param observers: called with every event, before the predicates. Use them to record facts that the cache will no
+        longer show when the reconcile runs
     """
 
     kind: Kind
@@ -139,19 +146,20 @@ def own_key(obj: Object) -> tuple[ObjectKey]:
 
 
 def every_object(obj: Object) -> Iterable[ObjectKey]:
-    """As the map of a `Watch`, reconcile all objects of the controller: ``Watch(Namespace, every_object)``.
+    """Reconcile all objects of the controller, when used as the map of a `Watch`: ``Watch(Namespace, every_object)``.
 
     :param obj: the object that has changed
-    :raises TypeError: it is called directly; only the manager knows the objects
+    :raises TypeError: the function is called directly. It is only a placeholder, because only the manager knows the
+        controller's objects
     """
     raise TypeError("pass every_object itself to Watch, without calling it")
 
 
 def to_all_keys(watch: Watch, keys: Callable[[], Iterable[ObjectKey]]) -> Watch:
-    """Return a watch of `every_object` with its real mapping.
+    """Return `watch` with the placeholder `every_object` replaced by a mapping that returns all `keys`.
 
-    It drops initial events, each of which would queue all keys. A controller does that once anyway, when it starts and
-    when a cache syncs later.
+    The returned watch drops initial events, because each of them would queue all keys. The controller already queues
+    all keys once when it starts, and when a cache syncs later.
     """
     predicates = [lambda event: event.reason is not Reason.INITIAL, *watch.predicates]
     return replace(watch, map=lambda obj: keys(), predicates=predicates)
@@ -159,7 +167,7 @@ def to_all_keys(watch: Watch, keys: Callable[[], Iterable[ObjectKey]]) -> Watch:
 
 def event_handler(watch: Watch, enqueue: Callable[[ObjectKey, Event, int], None]) -> Callable[[Event], None]:
     """Return an event handler that calls `enqueue` once per key to reconcile, with the event and the priority."""
-    to_keys = cast(Map, watch.map)  # the manager has bound a `NamedBy`
+    to_keys = cast(Map, watch.map)  # the manager has already replaced any `NamedBy` with a function
 
     def on_event(event: Event) -> None:
         for observe in watch.observers:
@@ -181,7 +189,7 @@ def event_handler(watch: Watch, enqueue: Callable[[ObjectKey, Event, int], None]
 
 
 def mapped_keys(to_keys: Map, obj: Object) -> Iterable[ObjectKey]:
-    """Call the map of a `Watch`. Raises TypeError for a single key, whose parts would pass for several keys."""
+    """Call the map of a `Watch`. Raises TypeError if it returns a single key, which would be iterated part by part."""
     keys = not_coroutine(to_keys(obj), "map")
     is_list = isinstance(keys, Iterable) and not isinstance(keys, str | ObjectKey | Mapping)
     expect(is_list, "the result of map", "a list of keys, even for one key or none", keys)
@@ -195,10 +203,10 @@ def describe(watch: Watch, event: Event) -> str:
 
 
 def initial_priority(obj: Object) -> int:
-    """Return the priority of an object that a controller finds when it starts: 0 if it has changed in the meantime.
+    """Return the priority of an object that a controller finds at startup: 0 if the object has an unhandled change.
 
-    An edit shows as a generation that the status has not observed. An object without a status is either new or of a
-    kind that has none, so it comes in between.
+    An object was edited if its generation is greater than the observedGeneration in its status. An object without a
+    status is either new, or of a kind that has no status. It gets a priority between changed and unchanged objects.
     """
     if obj.deletion_timestamp is not None:
         return 0

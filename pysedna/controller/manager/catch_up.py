@@ -1,7 +1,8 @@
-"""Keeps a new leader from acting on caches that are older than its election, and reports those that stay behind.
+"""Keeps a new leader from acting on caches that are older than its election, and reports caches that stay behind.
 
-The watches of a standby may have been silent for minutes, so it would undo what the previous leader did. On election,
-every cache catches up (`SharedInformer.catch_up`), and each controller waits for its own, as it does at the start.
+The watches of a standby replica may have stalled for minutes. If the replica acted on such stale caches, it would undo
+what the previous leader did. So after an election every cache catches up (`SharedInformer.catch_up`), and each
+controller waits for its own caches, as it does at startup.
 """
 
 from __future__ import annotations
@@ -24,12 +25,12 @@ Informers = Callable[[], Iterable[SharedInformer]]
 
 
 class CatchUpMonitor:
-    """A runnable of the leader that ends when its caches are current.
+    """A runnable on the leader that ends when the leader's caches are current.
 
-    It fails if nothing can work after `max_wait` seconds and a cache has an error. That stops the manager and releases
-    the Lease, because another replica may do better.
+    The monitor fails if, after `max_wait` seconds, a cache has an error and no controller can work. The failure stops
+    the manager and releases the Lease, because another replica may have working caches.
 
-    :param can_work: whether any controller of the leader has the caches that it needs
+    :param can_work: returns whether any controller of the leader has the caches that it needs
     """
 
     name = "catch-up"
@@ -49,7 +50,7 @@ class CatchUpMonitor:
             waited = self._clock.now() - elected
             if waited >= self._max_wait and any(each.status().last_error for each in behind) and not self._can_work():
                 raise ControllerError(f"giving up the lease after {waited:.0f} s: {_describe(behind)}")
-            # The manager reports the caches that have never synced.
+            # Skip caches that have never synced, because the manager already warns about them.
             if waited >= next_warning and (synced := [informer for informer in behind if informer.has_synced()]):
                 self._overdue, next_warning = True, waited + LOG_INTERVAL
                 _log.warning("elected %.0f s ago, but %s", waited, _describe(synced))
@@ -57,7 +58,10 @@ class CatchUpMonitor:
                 return
 
     def check(self) -> None:
-        """Readiness check: raise if a cache takes unusually long. An ordinary hand-over does not affect readiness."""
+        """Raise if a cache takes unusually long to catch up.
+
+        This is a readiness check. An ordinary change of leader does not make it fail.
+        """
         if self._overdue and (behind := [informer for informer in self._informers() if not informer.is_current()]):
             raise ControllerError(_describe(behind))
 

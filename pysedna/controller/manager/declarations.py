@@ -36,7 +36,8 @@ class Declarations:
         self._lock = threading.Lock()
         self._webhooks: dict[str, Webhook] = {}  # by path
         self._conversions: list[Conversion] = []
-        # Functions, because permits may depend on the scope and the subresources of kinds, which come with the CRDs.
+        # Permits are stored as functions, because they may depend on the scope and the subresources of a kind. Those
+        # are known only when the CRDs are passed to `permissions`.
         self._permits: list[Callable[[Resources], Iterable[Permit | RolePermit]]] = []
         after_fork(self, Declarations._after_fork)
 
@@ -73,21 +74,25 @@ class Declarations:
         operations: Sequence[Operation] = ("CREATE", "UPDATE"),
         failure_policy: FailurePolicy = "Fail",
     ) -> None:
-        """Declare admission webhooks: functions of (object, request) that the API server calls before it stores a kind.
+        """Declare admission webhooks, which the API server calls before it stores an object of this kind.
 
-        `pysedna run` serves them on every replica; in a program of your own, call `pysedna.admission.serve_webhooks`.
-        They run on several threads at once, may be called repeatedly for one write, and must have no side effects. An
-        exception denies the request. They are not called for subresources such as status and scale, nor for an update
-        that only removes finalizers from an object that is being deleted.
+        Each webhook is a function of (object, request). `pysedna run` serves the webhooks on every replica. In a
+        program of your own, call `pysedna.admission.serve_webhooks`.
 
-        :param kind: a model class; or (api_version, kind), for which the functions get dicts
-        :param default: changes the object in place. Only its changes are stored: fields that the class lacks are kept,
-            and the defaults of the class are not added
-        :param validate: calls `AdmissionRequest.deny` for each problem. It sees the object after all defaults
-        :param operations: when the functions are called. For "DELETE", `validate` gets the stored object
+        The functions run on several threads at once, may be called repeatedly for one write, and must have no side
+        effects. An exception denies the request. The functions are not called for subresources such as status and
+        scale, or for an update that only removes finalizers from an object that is being deleted.
+
+        :param kind: a model class, or (api_version, kind). With a pair, the functions get dicts
+        :param default: a mutating webhook, which changes the object in place. Only the function's own changes are
+            stored. Fields that the class does not declare are kept, and the class's default values are not added
+        :param validate: a validating webhook, which calls `AdmissionRequest.deny` for each problem. It sees the object
+            after all defaults have been applied
+        :param operations: the operations for which the functions are called. For "DELETE", `validate` gets the stored
+            object
         :param failure_policy: whether writes fail ("Fail") or pass ("Ignore") while no replica can be reached
-        :raises DuplicateName: the kind already has such a function
-        :raises TypeError: there is no function, or one is `async` or does not take two arguments
+        :raises DuplicateName: the kind already has a webhook of the same type (mutating or validating)
+        :raises TypeError: no function is given, or a function is `async` or does not take two arguments
         :raises ValueError: `operations` is empty, or `default` is combined with "DELETE"
         """
         functions = [(function, mutating) for function, mutating in ((default, True), (validate, False)) if function]
@@ -114,21 +119,23 @@ class Declarations:
     ) -> None:
         """Declare requests that your own code sends, so that `permissions` includes them. This grants nothing.
 
-        It is the counterpart of a ``+kubebuilder:rbac`` marker.
+        This method is the counterpart of a ``+kubebuilder:rbac`` marker.
 
-        Kubernetes lets a controller grant only what it holds. So pass each Role or ClusterRole that yours creates, as a
-        dict or a model and without verbs: its rules are added as they are. A RoleBinding or ClusterRoleBinding adds
-        "bind" on the role that it names. A ClusterRole with an ``aggregationRule`` adds "escalate" and "bind" on its
-        name, with which the controller could give itself any permission.
+        Kubernetes lets a controller grant only the permissions that it holds itself. So if your controller creates a
+        Role or ClusterRole, pass that role as a dict or a model, without verbs. The role's rules are added unchanged.
+        Passing a RoleBinding or ClusterRoleBinding adds the verb "bind" on the role that it refers to. Passing a
+        ClusterRole with an ``aggregationRule`` adds "escalate" and "bind" on that ClusterRole. With these two verbs,
+        the controller could give itself any permission.
 
-        :param kind: a model class, or (api_version, kind); or a role or a binding
-        :param verbs: those of RBAC, such as "get". `Resource.replace` needs "update"; `Resource.apply` needs "patch",
-            and "create" for a new object
+        :param kind: a model class, an (api_version, kind) pair, a role or a binding
+        :param verbs: RBAC verbs, such as "get". `Resource.replace` needs "update". `Resource.apply` needs "patch", and
+            also "create" for a new object
         :param subresource: such as "status", "scale" or "log"
-        :param names: only the objects with these names. RBAC does not know the name in a `Resource.create`
-        :param namespace: by default that of the role or binding, or else those of the manager; `ALL_NAMESPACES` for
-            all. Ignored for a cluster-scoped kind
-        :raises ValueError: a kind has no verb or an unknown one, or a role or binding is invalid
+        :param names: limits the permission to the objects with these names. This does not work for `Resource.create`,
+            because RBAC does not see the name of the new object
+        :param namespace: where the permission applies. The default is the namespace of the role or binding, or else the
+            manager's namespaces. `ALL_NAMESPACES` means all. Ignored for a cluster-scoped kind
+        :raises ValueError: a kind is given without verbs or with an unknown verb, or a role or binding is invalid
         """
         as_namespace(namespace)
         permit = declared_permit(kind, verbs, namespace, subresource, names)
@@ -136,12 +143,12 @@ class Declarations:
 
     @checked
     def permissions(self, crds: Iterable[Definition] = ()) -> list[Permission]:
-        """Return what the controllers, leader election and `permit` need, sorted. Sends no request.
+        """Return the permissions that the controllers, leader election and `permit` need, sorted. Sends no request.
 
         `rbac_manifests` turns the result into roles and bindings.
 
         :param crds: the CustomResourceDefinitions of custom kinds, or their `informers.ResourceInfo`. A custom kind
-            that is not among them is taken to be namespaced, with the regular English plural as its resource name
+            that is not listed is assumed to be namespaced, with the regular English plural as its resource name
         """
         resources = Resources(crds)
         permits = [permit for declared in self._permits for permit in declared(resources)]
@@ -151,17 +158,19 @@ class Declarations:
     def conversion(self, hub: type[T], spoke: type[S], *, to_hub: Callable[[S], T], from_hub: Callable[[T], S]) -> None:
         """Declare how objects convert between two versions of a kind. `pysedna run` serves the conversion webhook.
 
-        A function gets its own copy of an object, and returns the other class with the `spec` filled in. The metadata
-        is carried over, and so is the status if both versions have the same schema for it. To keep a value that the
-        other version has no field for, add it to the annotations of the argument, and pop it on the way back.
+        Each function gets its own copy of an object, and returns an instance of the other class with the `spec` filled
+        in. The metadata is copied for you. The status is copied too, if it has the same schema in both versions. To
+        keep a value for which the other version has no field, add the value to the annotations of the argument. Pop
+        the annotation in the function that converts back.
 
-        The functions run on every replica, on several threads, before the caches have synced. They must not make
-        requests. If one raises, the request to the API server fails. See `pysedna.testing.assert_round_trips`.
+        The functions run on every replica and on several threads, even before the caches have synced. They must not
+        make requests. If a function raises, the API request that needed the conversion fails. See
+        `pysedna.testing.assert_round_trips`.
 
-        :param hub: the class of the version that all others convert to and from, usually the stored one
-        :param spoke: the class of another version; call this method once for each
-        :param to_hub: returns a `hub` for a `spoke`
-        :param from_hub: returns a `spoke` for a `hub`
+        :param hub: the class of the version that all other versions convert to and from, usually the storage version
+        :param spoke: the class of another version. Call this method once for each such version
+        :param to_hub: converts an instance of `spoke` to an instance of `hub`
+        :param from_hub: converts an instance of `hub` to an instance of `spoke`
         :raises ValueError: the classes are not two versions of one kind, the kind already has another hub, or the
             spoke already has a conversion
         """

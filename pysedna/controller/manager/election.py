@@ -1,8 +1,10 @@
 """Connects a manager to leader election: starts its controllers when it is elected, and checks that it may still act.
 
 The elector runs on its own thread. The manager holds the lease until its workers have stopped, or until the lease is
-lost, which ends the manager. Both are recorded as Kubernetes events of the Lease. In a sharded election every replica
-has such a term, in which its members run, and the leaders start on one of them.
+lost, which ends the manager. Gaining, releasing and losing the lease are recorded as Kubernetes events on the Lease.
+
+There are two groups of runnables. The "leaders" run only on the elected replica. The "members" are used only in a
+sharded election, where every replica holds a share of the lease. They run on each replica while it holds its share.
 """
 
 from __future__ import annotations
@@ -33,9 +35,10 @@ if TYPE_CHECKING:
     from informers import Client
 
 _log = logging.getLogger(__name__)
-# The manager waits for its workers before it cancels the election; those that still run will not return soon.
+# The manager has already waited for its workers when it cancels the election. A worker that is still running then will
+# not return soon, so the elector waits only briefly.
 _WORKER_TIMEOUT = 0.5
-_LOOKUP_TIMEOUT = 0.25  # to name the next leader; the process should exit soon
+_LOOKUP_TIMEOUT = 0.25  # for looking up the next leader after a lost lease; short, because the process should exit soon
 
 
 @checked
@@ -44,11 +47,12 @@ class LeaderElection:
     """The leader election settings of a manager.
 
     :param lock: the Lease, as a key or "namespace/name"
-    :param config: the durations of the election
-    :param identity: the unique name of this process; None generates one from host name, process ID and random digits,
-        so that a restarted process is not mistaken for its predecessor
-    :param sharded: every replica works, on its share of the keys; runnables that need leadership still run on one.
-        Controllers must not share memory between keys then. Replicas with and without it take turns on one Lease
+    :param config: the timing of the election, such as the lease duration
+    :param identity: the unique name of this process. With None, the name is generated from the host name, the process
+        ID and random digits, so that a restarted process is not mistaken for its predecessor
+    :param sharded: if True, every replica reconciles its own share of the keys. Runnables that need leadership still
+        run on only one replica. Controllers must then not share in-memory state between keys. If sharded and unsharded
+        replicas use the same Lease, they take turns and never work at the same time
     """
 
     lock: KeyLike
@@ -74,9 +78,12 @@ def new_identity() -> str:
 class Campaign:
     """The election of one manager, from `start` to `cancel`.
 
-    `on_elected` is called before the leaders start. `on_failure` is called once, with LeadershipLost or the error that
-    ended the elector. `recorder` records the events of the Lease. If the election is sharded, `members` start when this
-    replica has joined, `on_assigned` gets its buckets, and the leaders wait for `take_lead`.
+    :param members: in a sharded election, the runnables that start when this replica has joined. The `leaders` then
+        start only when `take_lead` is called
+    :param on_assigned: in a sharded election, called with the buckets that are assigned to this replica
+    :param on_elected: called before the `leaders` start
+    :param on_failure: called once, with LeadershipLost or with the error that ended the elector
+    :param recorder: records the Kubernetes events on the Lease
     """
 
     def __init__(
@@ -132,7 +139,7 @@ class Campaign:
         (self._leadership or self.leadership).guard()
 
     def take_lead(self) -> None:
-        """Start the leaders, unless that has been done."""
+        """Start the runnables that need leadership, unless they have already been started."""
         if not self._has_led:
             self._has_led = True
             self._on_elected()
@@ -175,7 +182,7 @@ class Campaign:
             self._members.request_stop()
             self._leaders.request_stop()
             self._report_loss(leadership)
-        # The lease must not be released while workers are still running; the elector does so when this returns.
+        # The elector releases the lease when this method returns, so wait until no worker is running.
         self._members.join()
         self._leaders.join()
         if self._has_led and not leadership.lost:
@@ -192,7 +199,8 @@ class Campaign:
             now = f"{holder} leads now" if holder not in ("", self.identity) else "no other process leads yet"
             if holder == SHARDED:
                 now = "the other replicas take over"
-            # Otherwise the API server would not get the event either, and the process should not wait for it.
+            # Record the event only if the lookup succeeded. If the API server is unreachable, the event could not be
+            # sent either, and trying would delay the exit.
             self._record(leadership, "Warning", f"lost the lease: {leadership.lost}")
         self._on_failure(LeadershipLost(f"{self.identity} lost the {self._lease}: {leadership.lost}; {now}"))
 

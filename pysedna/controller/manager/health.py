@@ -1,8 +1,8 @@
-"""HTTP server for /healthz, /readyz and /metrics, and for further pages.
+"""HTTP server for /healthz, /readyz and /metrics, and for additional pages.
 
-The endpoints work as in Kubernetes: `/readyz` runs all checks, `/readyz/<name>` runs one, `?exclude=name` skips one
-(repeatable), `?verbose` lists the results. If a check raises, the status is 500 and the results are always listed, with
-the exception's message. A check may return a text, which is listed as well.
+The endpoints work as in Kubernetes. `/readyz` runs all checks, and `/readyz/<name>` runs one check. `?exclude=name`
+skips a check and can be repeated. `?verbose` lists the results. If a check raises, the status is 500 and the results
+are always listed, with the exception's message. A check may return a string, which is listed with its result.
 """
 
 from __future__ import annotations
@@ -96,7 +96,7 @@ def _run(title: str, checks: Mapping[str, Check], excluded: frozenset[str], verb
 class HealthServer:
     """Serves health checks and metrics on a background thread, with one more thread per request.
 
-    `pages` are served under their paths. Checks and pages may be added while it is serving.
+    `pages` maps URL paths to additional pages. Checks and pages may be added while the server is running.
     """
 
     def __init__(
@@ -118,7 +118,7 @@ class HealthServer:
 
     @property
     def address(self) -> str | None:
-        """The `host:port` that it listens on, or None while it is not serving."""
+        """The `host:port` that the server listens on, or None while it is not serving."""
         if self._server is None:
             return None
         host, port = self._server.server_address[:2]
@@ -149,7 +149,7 @@ class HealthServer:
         if path in self._pages:
             try:
                 return self._pages[path](headers)
-            except Exception:  # noqa: BLE001 - whatever fails, the browser gets an answer and the log the reason
+            except Exception:  # noqa: BLE001 - on any failure, log the reason and still answer the client
                 _log.exception("cannot serve %s", path)
                 return Response(500, b"This page cannot be served now. The log of the process says why.\n")
         return answer(target, self._groups) or Response(404, b"404 page not found\n")
@@ -159,7 +159,10 @@ class HealthServer:
 
 
 class _Server(ThreadingTCPServer):
-    """A thread per connection, within `_LIMITS`. Shutting down a socket ends the thread that waits for it."""
+    """A server with one thread per connection, within `_LIMITS`.
+
+    To evict a client, the server shuts down its socket. That ends the thread which is blocked on the socket.
+    """
 
     daemon_threads = True
     block_on_close = False  # a check that hangs must not delay the shutdown
@@ -176,7 +179,7 @@ class _Server(ThreadingTCPServer):
         self._rendering = threading.Semaphore(2)  # pages and metrics are expensive, and must not crowd out probes
 
     def respond(self, client: socket.socket, target: str, headers: Message) -> Response:
-        """Return the response. Raises ConnectionError if the client is evicted while it waits for its turn."""
+        """Return the response. Raises ConnectionError if the client is evicted while it waits to have a page built."""
         is_page = urlsplit(target).path in self._pages
         while is_page and not self._rendering.acquire(timeout=0.1):
             with self._lock:
@@ -194,7 +197,7 @@ class _Server(ThreadingTCPServer):
                 self._rendering.release()
 
     def read_head(self, client: socket.socket) -> bytes:
-        """Return the request line and the headers, or more than `MAX_HEADER_BYTES` of them. Raises OSError."""
+        """Read the request line and the headers. Stop early once they exceed `MAX_HEADER_BYTES`. Raises OSError."""
         head = b""
         while len(head) <= MAX_HEADER_BYTES and b"\n\r\n" not in head and b"\n\n" not in head:
             data = client.recv(4096)
@@ -202,7 +205,7 @@ class _Server(ThreadingTCPServer):
                 raise ConnectionResetError("the request is incomplete")
             head += data
             with self._lock:
-                _disconnect(self._connections.charge(client, 4 * len(data)))  # parsing makes copies
+                _disconnect(self._connections.charge(client, 4 * len(data)))  # times 4, because parsing copies the data
         return head
 
     def get_request(self) -> tuple[socket.socket, Any]:

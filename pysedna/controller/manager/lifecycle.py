@@ -1,7 +1,7 @@
 """`Lifecycle`: starts the parts of a manager in the right order, and stops them in the right order.
 
-Health checks are served first, and a controller starts when its own caches have synced. On the way down, the lease is
-released only after the workers have finished, so that no other replica leads while they still act.
+Health checks are served first, and a controller starts when its own caches have synced. During shutdown, the lease is
+released only after the workers have finished, so that no other replica becomes the leader while they are still running.
 """
 
 from __future__ import annotations
@@ -47,9 +47,9 @@ from workqueue.fork import after_fork
 
 _log = logging.getLogger(__name__)
 _POLL = 0.05
-_EXTRA_SECONDS = 2.0  # for the caches and the election to stop, beyond the graceful time
+_EXTRA_SECONDS = 2.0  # time for the caches and the election to stop, in addition to `graceful_timeout`
 _FLUSH_SECONDS = 5.0
-_LAST_EVENT_SECONDS = 0.25  # to record that the lease was lost
+_LAST_EVENT_SECONDS = 0.25  # time to send the event that reports the lost lease
 
 
 class _Stop(Exception):
@@ -59,7 +59,7 @@ class _Stop(Exception):
 class Lifecycle:
     """The threads, the election and the health checks of one manager. The parameters are described in `Manager`.
 
-    :param owner: the manager, which is the argument of the lifespans
+    :param owner: the manager, which is passed to each lifespan function
     :param controllers: returns the controllers that have been added so far
     """
 
@@ -87,13 +87,14 @@ class Lifecycle:
         self.events = EventBroadcaster(client, on_result=PrometheusEventMetrics(registry))
         self.runtime = Runtime(owner, name, partial(self._on_failure, Runtime.name))
         self._base_runnables = RunnableGroup(name, self._on_failure)
-        self._lifespan_failure: RunnableFailed | None = None  # the inbox is not read during shutdown
+        self._lifespan_failure: RunnableFailed | None = None  # kept here because nobody reads `_inbox` during shutdown
         self._base_runnables.add(self.runtime)
         self.others = RunnableGroup(f"{name}-others", self._on_failure)
-        """The runnables of every replica."""
+        """The runnables that run on every replica."""
         self.leaders = RunnableGroup(f"{name}-leaders", self._on_failure)
-        """The runnables of the leader."""
-        self._members = RunnableGroup(f"{name}-members", self._on_failure)  # what works on a share of the keys
+        """The runnables that run only on the leader."""
+        # In a sharded manager, the runnables that work on this replica's share of the keys.
+        self._members = RunnableGroup(f"{name}-members", self._on_failure)
         self.checks: dict[str, dict[str, Check]] = {
             "healthz": {"ping": _ping},
             "readyz": {"caches": self._check_caches},
@@ -219,11 +220,11 @@ class Lifecycle:
         else:
             if self._sharding is not None:
                 self._sharding.offer()
-            self.campaign.start()  # starts the leaders when it has won
+            self.campaign.start()  # starts `self.leaders` once this replica is elected
         self._wait_for_caches(stop)
 
     def _catch_up(self) -> None:
-        self._client.drop_idle_connections()  # if the watches have gone silent, these probably have too
+        self._client.drop_idle_connections()  # if the watches have stalled, idle connections are probably dead too
         self._informers.catch_up()
         self._start_monitor()
 
@@ -251,7 +252,11 @@ class Lifecycle:
             self._pause(stop, interval)
 
     def required_informers(self) -> list[SharedInformer]:
-        """Return all informers but those of kinds that are not served, and optional for each of their controllers."""
+        """Return the informers that have to sync.
+
+        An informer is left out if the server does not serve its kind, and every controller that uses it has declared
+        the kind optional.
+        """
         caches = [cache for controller in self._controllers() for cache in controller.caches]
         absent = {cache.informer for cache in caches if cache.is_absent()}
         absent -= {cache.informer for cache in caches if not cache.options.optional}
@@ -280,7 +285,7 @@ class Lifecycle:
         return True
 
     def _pause(self, stop: threading.Event | None, seconds: float) -> None:
-        """Wait for `seconds`. Raises _Stop if the manager was asked to stop, or the error that ends it."""
+        """Wait for `seconds`. Raise _Stop if the manager is asked to stop, or the error if a part of it has failed."""
         try:
             message = self._inbox.get(block=seconds > 0, timeout=seconds or None)
         except Empty:
@@ -305,9 +310,9 @@ class Lifecycle:
         for group in (self.others, self._members, self.leaders):
             group.request_stop()
             stuck += group.join(deadline.left())
-        self._abandoned.set()  # for the reconciles that are still running
+        self._abandoned.set()  # from now on, requests of reconciles that are still running raise Cancelled
         self.requests.close(wait=not stuck)
-        # The other parts stop within a second, so they get a little time even if none is left.
+        # The informers and the election stop within a second, so give them a little time even after the deadline.
         extra = _EXTRA_SECONDS if wait else 0.0
         self._informers.stop(extra)
         if self.http is not None:
@@ -325,7 +330,7 @@ class Lifecycle:
         return stuck
 
     def _close_runtime(self, timeout: float | None = None) -> list[str]:
-        """Leave the lifespans and close the event loop, when nothing uses them any more."""
+        """Wait for all runnables to end, then exit the lifespans and close the event loop."""
         for group in (self.others, self._members, self.leaders):
             group.join()
         self._base_runnables.request_stop()
@@ -349,7 +354,7 @@ class Lifecycle:
 
 
 def _describe_unsynced(informers: Iterable[SharedInformer]) -> str:
-    """Describe which caches have not synced and why; "" if all have."""
+    """Describe which caches have not synced and why. Return "" if all caches have synced."""
     missing = [status for informer in informers if not (status := informer.status()).synced]
     return by_reason((status.name, status.last_error or f"still {status.state}") for status in missing)
 

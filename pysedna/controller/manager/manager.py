@@ -57,7 +57,7 @@ _LIFESPAN = Rule("a function of (manager) with @contextmanager or @asynccontextm
 
 
 class WorkerOptions(TypedDict, total=False):
-    """The keywords of `Manager.controller` that say when and where keys are reconciled."""
+    """The keyword arguments of `Manager.controller` that control when and on which replicas keys are reconciled."""
 
     workers: int | None
     timeout: float | None
@@ -86,7 +86,7 @@ class ReconcilerOptions(WorkerOptions, total=False):
 class Manager(Declarations):
     """Runs controllers and other runnables on one client and one set of caches, like controller-runtime's manager.
 
-    They may be added before `run` or while it runs.
+    Controllers and runnables may be added before `run` is called, or while the manager is running.
 
     >>> import threading
     >>> from pysedna.testing import FakeClient
@@ -100,16 +100,17 @@ class Manager(Declarations):
     reconciling default/a
 
     :param client: used for all requests; the manager does not close it
-    :param name: labels logs and threads
+    :param name: identifies the manager in logs and thread names
     :param namespaces: the namespaces to cache; None means all. Cluster-scoped kinds are not affected
-    :param leader_election: without it, the manager acts at once. With `LeaderElection.sharded`, all replicas work
-    :param http: "host:port" for /healthz, /readyz and /metrics; port 0 picks a free one, None disables them
+    :param leader_election: the election settings. Without them, the manager starts its controllers without an election.
+        With `LeaderElection.sharded`, every replica reconciles a share of the keys
+    :param http: "host:port" for /healthz, /readyz and /metrics. Port 0 picks a free port. None disables the endpoints
     :param graceful_timeout: seconds to wait for runnables on shutdown; 0 does not wait, a negative number has no limit
-    :param resync: seconds after which an object is reconciled again if nothing has happened to it, give or take 10%; 0
-        for never. It is a safety net, like ``SyncPeriod`` of controller-runtime; to poll, return a ``requeue_after``
-    :param registry: for Prometheus metrics, by default a new one; two managers cannot share one
+    :param resync: seconds after which an object is reconciled again even without an event, with 10% jitter. 0 means
+        never. This is a safety net, like controller-runtime's ``SyncPeriod``. To poll, return a ``requeue_after``
+    :param registry: the registry for Prometheus metrics, by default a new one. Two managers cannot share a registry
     :param reflector_config: how the caches list, watch and retry
-    :param clock: for queues and the deadlines of reconciles; monotonic time by default
+    :param clock: the clock for queues and for the deadlines of reconciles; monotonic time by default
     :raises ValueError: `name` is empty, `http` is not an address, or `resync` is negative
     """
 
@@ -215,34 +216,41 @@ class Manager(Declarations):
     ) -> Controller:
         """Add a controller that calls ``reconcile(obj, context)`` with a copy of each object that is not being deleted.
 
-        What the function changes in the status is stored afterwards; other changes are not. An exception is recorded
-        as a Warning event. The status of a custom kind also gets observedGeneration and the condition Ready, which
-        reports an exception, or else follows the children unless the function sets it. The function may be `async`,
-        and returns and raises as a `Reconciler` does.
+        Changes that the function makes to the status are stored afterwards. Other changes are not stored. An exception
+        is recorded as a Warning event. For a custom kind, the library also sets observedGeneration and the Ready
+        condition in the status. If the function raises, Ready reports the exception. Otherwise Ready reflects the
+        readiness of the children, unless the function sets Ready itself. The function may be `async`. Its return value
+        and its exceptions have the same meaning as for a `Reconciler`.
 
-        :param kind: a model class; or (api_version, kind), for which the functions get dicts
-        :param reconcile: brings the world into the state that the object asks for, see `Context.apply_children`
-        :param finalize: called instead when the object is being deleted. A finalizer keeps the object until this has
-            returned without a ``requeue_after``. It may be called again, and also if `reconcile` has never succeeded.
-            Every object of the kind gets the finalizer, unless you pass `manages`
-        :param manages: returns whether an object has opted in, judging by its labels or annotations. Others are left
-            alone. If one opts out, `finalize` is called, and its children are pruned. See docs/howto/opt-in.md
+        :param kind: a model class, or (api_version, kind). With a pair, the functions get dicts
+        :param reconcile: makes the actual state match the object's desired state, see `Context.apply_children`
+        :param finalize: called instead of `reconcile` when the object is being deleted. A finalizer keeps the object
+            until this function has returned without a ``requeue_after``. The function may be called more than once, and
+            even if `reconcile` has never succeeded. Every object of the kind gets the finalizer, unless you pass
+            `manages`
+        :param manages: returns whether an object has opted in, based on its labels or annotations. Objects that have
+            not opted in are ignored. If an object opts out later, `finalize` is called and the object's children are
+            pruned. See docs/howto/opt-in.md
         :param owns: the kinds of the children, or `Owns`. Only the children of this controller are cached
-        :param name: also names the field manager, the finalizer and the children's label, so keep it stable. By
-            default the manager's name, the kind and its group, such as "shop.app.example.com"
-        :param adopt: take over from an earlier operator or Helm. An object without another owner becomes a child when
-            it is desired, and one with a reference to the owner is a child already. All objects of `owns` are cached
-            then. "controlled" takes only the objects whose controller reference names the owner
-        :param former_finalizers: those of an earlier operator, which count as that of this reconciler
-        :param report_status: False adds nothing to the status, if it belongs to another program or has its own rules
+        :param name: the controller's name. It is also used in the field manager, the finalizer and a label on the
+            children, so keep it stable. The default consists of the manager's name, the kind and its group, such as
+            "shop.app.example.com"
+        :param adopt: take over objects that an earlier operator or Helm created. An existing object that has no other
+            owner becomes a child as soon as it is desired. An object that already has an owner reference to the
+            reconciled object counts as a child from the start. With adoption, all objects of the kinds in `owns` are
+            cached. The value "controlled" adopts only objects whose controller reference points to the reconciled
+            object
+        :param former_finalizers: the finalizers of an earlier operator, which are treated like this reconciler's own
+        :param report_status: if False, the library adds nothing to the status. Use this if the status belongs to
+            another program or follows its own conventions
         :param forget: called instead of `reconcile` with the key of an object that is gone, has left the cache or
-            moves to another replica, to drop what this process holds for it. It needs no finalizer, and may be called
-            for a key that never existed
-        :param while_paused: called instead of `reconcile` while the object `is_paused`, to say so in a status that has
-            its own rules. It should change nothing else
-        :param watches: as for `controller`
-        :param predicates: as for `controller`
-        :param cache: as for `controller`
+            moves to another replica. Use it to drop the state that this process holds for the object. It needs no
+            finalizer, and may be called for a key that never existed
+        :param while_paused: called instead of `reconcile` while the object `is_paused`. Use it to report the pause in a
+            status that follows its own conventions. It should change nothing else
+        :param watches: see `controller`
+        :param predicates: see `controller`
+        :param cache: see `controller`
         :param options: the other keywords of `controller`, such as ``workers`` and ``timeout``
         :raises DuplicateName: another controller has this name
         :raises ManagerStopped: the manager is stopping or has stopped
@@ -269,7 +277,8 @@ class Manager(Declarations):
                 spec, own, queue=queue, cache_of=self._watched.cache, clock=self._clock, verdicts=self._verdicts
             )
             controller = self._add_controller(name, handler, queue, [*handler.watches, *watches], owned, options)
-        # A standby has the same objects in its cache. It reports 0, so that the sum over all replicas is right.
+        # A standby replica has the same paused objects in its cache as the leader. The standby reports 0, so that the
+        # sum of the metric over all replicas is correct.
         is_leader_only = self._lifecycle.controller_group(controller.needs_leadership) is self._lifecycle.leaders
         is_active = self.is_leader if is_leader_only else lambda: True
         is_ours = self._lifecycle.key_filter(controller.needs_leadership)
@@ -292,22 +301,27 @@ class Manager(Declarations):
     ) -> Controller:
         """Add a controller. Its workers start when its caches have synced and the election is won.
 
-        :param name: labels logs, metrics and threads
+        :param name: identifies the controller in logs, metrics and thread names
         :param kind: the model class or (api_version, kind) of the objects to reconcile
-        :param reconcile: a function of (key, context), see `Reconciler`. If it is `async`, it runs on the manager's one
-            event loop: use `context.async_client`, and `asyncio.to_thread` for other blocking calls
-        :param owns: kinds of children, or `Owns`; their events reconcile the controlling owner if it is of `kind`
-        :param watches: further kinds, each with its own mapping to keys
+        :param reconcile: a function of (key, context), see `Reconciler`. An `async` function runs on the manager's
+            single event loop and must not block it. Use `context.async_client` for requests, and `asyncio.to_thread`
+            for other blocking calls
+        :param owns: the kinds of the children, or `Owns`. An event of a child queues the child's controller owner, if
+            that owner is of `kind`
+        :param watches: additional kinds to watch, each with its own mapping to keys
         :param predicates: filter the events of `kind` itself
-        :param cache: which objects of `kind` are cached, and so reconciled
-        :param options: the following keywords
+        :param cache: selects which objects of `kind` are cached, and therefore reconciled
+        :param options: the keyword arguments described below
         :param workers: how many keys are reconciled at once; by default 1, and 16 for an ``async def`` function
-        :param timeout: seconds that a reconcile may take; cooperative, see `Context.check`
+        :param timeout: seconds that a reconcile may take. The timeout is cooperative, see `Context.check`
         :param rate_limiter: the backoff of failed keys; by default from 5 ms to 1000 s
-        :param min_interval: the least seconds between two reconciles of an object, however often it changes or fails
+        :param min_interval: the minimum number of seconds between two reconciles of an object, however often the object
+            changes or the reconcile fails
         :param event_delay: returns the seconds that a key may wait after an event, so that one reconcile handles
-            several events; the earliest time counts. It runs in the event handler, so it must be fast
-        :param needs_leadership: False runs it on every replica, for all keys even if the manager is sharded
+            several events. If several events delay the same key, it is reconciled at the earliest of their times. The
+            function runs in the event handler, so it must be fast
+        :param needs_leadership: if False, the controller runs on every replica and reconciles all keys, even if the
+            manager is sharded
         :raises DuplicateName: another controller has this name
         :raises ManagerStopped: the manager is stopping or has stopped
         """
@@ -341,17 +355,19 @@ class Manager(Declarations):
     ) -> None:
         """Keep ``function(obj, context)`` running for each object, on one replica, like a daemon of kopf.
 
-        It is stopped when the object is paused, is being deleted or leaves the cache, and when the manager stops or
-        loses the lease. That needs no finalizer. After a change outside the metadata and the status, it is restarted.
-        If the manager is sharded, the task moves with its object, and ends before it starts on the other replica.
-        An `async` function is cancelled; a plain one has a thread, and must return when `context.stop` is set.
+        The task is stopped when its object is paused, is being deleted or leaves the cache. It is also stopped when the
+        manager stops or loses the lease. Stopping a task needs no finalizer. The task is restarted when the object
+        changes outside its metadata and status. If the manager is sharded and the object moves to another replica, the
+        task ends on the old replica before it starts on the new one. To stop a task, the manager cancels an `async`
+        function. A synchronous function runs on its own thread, and must return when `context.stop` is set.
 
-        After an exception it starts again in 1 s, 2 s and so on up to five minutes, or after the delay of a
-        `TemporaryError`. If it returns or raises `TerminalError`, it waits for such a change or a new leader.
+        After an exception, the task starts again after 1 s, 2 s and so on up to five minutes, or after the delay of a
+        `TemporaryError`. If the function returns or raises `TerminalError`, the task starts again only when the object
+        changes outside its metadata and status, or when a new leader is elected.
 
-        :param kind: a model class; or (api_version, kind), for which the function gets dicts
-        :param function: gets a copy of the object, whose changes are not stored. See `TaskContext.enqueue`
-        :param cache: which objects of `kind` get a task
+        :param kind: a model class, or (api_version, kind). With a pair, the function gets dicts
+        :param function: called with a copy of the object. Changes to the copy are not stored. See `TaskContext.enqueue`
+        :param cache: selects which objects of `kind` get a task
         :raises DuplicateName: the kind already has a task with a function of this name
         :raises ManagerStopped: the manager is stopping or has stopped
         """
@@ -362,7 +378,8 @@ class Manager(Declarations):
         def reconcile(key: ObjectKey) -> None:
             for controller in self.controllers():
                 is_task = isinstance(controller.reconciler, ObjectTasks)
-                # If a cache lacks the object only because it is behind, the object's own event will queue the key.
+                # Skip controllers that have not cached the object. If their cache is only lagging behind, the object's
+                # own event will queue the key later.
                 if controller.kind == kind_of(kind) and not is_task and controller.cache.has(key):
                     controller.enqueue(key)
 
@@ -373,25 +390,26 @@ class Manager(Declarations):
 
     @checked
     def lifespan(self, function: Annotated[Lifespan[Any], _LIFESPAN]) -> None:
-        """Add something to start up and clean up, such as a pool of connections, like the lifespan of Starlette.
+        """Add a resource that needs setup and cleanup, such as a connection pool, like a lifespan in Starlette.
 
-        `run` enters the lifespans in order on every replica, before anything else starts, and leaves them last. After
-        the loss of the lease it does not wait for that. An async one runs on the event loop of the reconciles. If one
-        raises, the manager stops. Generating manifests does not run them.
+        On every replica, `run` enters the lifespans in order before anything else starts, and exits them after
+        everything else has stopped. If the lease is lost, `run` does not wait for the lifespans to exit. An async
+        lifespan runs on the same event loop as the reconciles. If a lifespan raises, the manager stops. Generating
+        manifests does not run the lifespans.
 
-        :param function: takes the manager and returns a context manager, plain or async. To get its value, pass the
-            same function to `Context.state`, `AdmissionRequest.state` or `state`
-        :raises DuplicateName: it has been added before
-        :raises ManagerStopped: the manager has been started
-        :raises TypeError: it is a generator or coroutine function without a decorator of `contextlib`
+        :param function: takes the manager and returns a synchronous or asynchronous context manager. To get its value,
+            pass the same function to `Context.state`, `AdmissionRequest.state` or `state`
+        :raises DuplicateName: `function` has already been added
+        :raises ManagerStopped: the manager has already been started
+        :raises TypeError: `function` is a generator or coroutine function without a `contextlib` decorator
         """
         self._lifecycle.add_lifespan(function)
 
     def state(self, lifespan: Lifespan[T]) -> T:
-        """Return the value of a lifespan, for a later lifespan or a runnable.
+        """Return the value of a lifespan, for use in a later lifespan or in a runnable.
 
         :param lifespan: the function that was passed to `lifespan`
-        :raises ControllerError: it is not open
+        :raises ControllerError: the lifespan is not open
         """
         return value_of(self.runtime.values, lifespan)
 
@@ -443,9 +461,9 @@ class Manager(Declarations):
 
     @checked
     def recorder(self, component: str) -> EventRecorder:
-        """Return a recorder of Kubernetes events. They are written while the manager runs.
+        """Return a recorder of Kubernetes events. The events are sent to the server while the manager runs.
 
-        :param component: their source, which `kubectl describe` shows under "From"
+        :param component: the source of the events, which `kubectl describe` shows under "From"
         """
         return self._lifecycle.events.recorder(component)
 
@@ -453,10 +471,11 @@ class Manager(Declarations):
     def add(self, runnable: Runnable, *, needs_leadership: bool = True, needs_caches: bool = True) -> None:
         """Add a background task that starts when all caches have synced, and stops with the manager.
 
-        :param runnable: gets a thread of its own; if it raises, the manager stops
-        :param needs_leadership: False runs it on every replica
-        :param needs_caches: False does not wait for all caches, so that one missing CRD does not hold it back. Ask
-            `SharedInformer.is_current` then: a cache of a new leader may be older than its election
+        :param runnable: runs on its own thread. If it raises, the manager stops
+        :param needs_leadership: if False, the runnable runs on every replica
+        :param needs_caches: if False, the runnable starts without waiting for the caches, so that one missing CRD does
+            not block it. It should then check `SharedInformer.is_current` before it reads a cache, because the cache of
+            a new leader may be older than the election
         :raises ManagerStopped: the manager is stopping or has stopped
         """
         group = self._lifecycle.leaders if needs_leadership else self._lifecycle.others
@@ -467,8 +486,8 @@ class Manager(Declarations):
     def add_health_check(self, name: str, check: Check) -> None:
         """Add a check to /healthz, the endpoint for a liveness probe.
 
-        :param name: also serves it as /healthz/<name>; replaces a check of the same name
-        :param check: fails by raising; called on an HTTP thread, and must not block for long
+        :param name: the check is also served as /healthz/<name>. It replaces an existing check of the same name
+        :param check: raises an exception to fail. It is called on an HTTP thread, and must not block for long
         """
         checks = self._lifecycle.checks
         checks["healthz"] = {**checks["healthz"], name: check}
@@ -477,17 +496,17 @@ class Manager(Declarations):
     def add_ready_check(self, name: str, check: Check) -> None:
         """Add a check to /readyz, the endpoint for a readiness probe.
 
-        :param name: also serves it as /readyz/<name>; replaces a check of the same name
-        :param check: fails by raising; called on an HTTP thread, and must not block for long
+        :param name: the check is also served as /readyz/<name>. It replaces an existing check of the same name
+        :param check: raises an exception to fail. It is called on an HTTP thread, and must not block for long
         """
         checks = self._lifecycle.checks
         checks["readyz"] = {**checks["readyz"], name: check}
 
     @checked
     def add_page(self, path: str, page: Page) -> None:
-        """Serve `page` under `path`, beside /healthz, on every replica and from before the caches have synced.
+        """Serve `page` under `path` on the same port as /healthz, on every replica, even before the caches have synced.
 
-        :param path: begins with a slash
+        :param path: the URL path, which must begin with a slash
         :param page: takes the headers of a GET request and returns the response; called on an HTTP thread
         :raises ValueError: `path` does not begin with a slash
         """
@@ -506,13 +525,14 @@ class Manager(Declarations):
 
     @property
     def identity(self) -> str:
-        """The name of this manager in the election, or `name` without one."""
+        """The name of this manager in the leader election, or `name` if there is no leader election."""
         return self.name if self._campaign is None else self._campaign.identity
 
     def leader(self) -> tuple[str, float | None]:
-        """Return the identity of the leader as last seen, without a request, and the Unix time since when it leads.
+        """Return the identity of the last observed leader, and the Unix time at which it became the leader.
 
-        The identity is empty if there is no leader, and this manager's own without leader election.
+        This sends no request. The identity is empty if there is no leader. Without leader election, the result is this
+        manager's own identity and None.
         """
         if self._campaign is None:
             return self.identity, None
@@ -526,8 +546,9 @@ class Manager(Declarations):
     def leadership(self) -> Leadership:
         """The term in which this manager leads, for `leaderelection.fenced_update`.
 
-        Raises NotLeading before the manager was elected, and always without leader election. If the manager is
-        sharded, only one replica leads: the token fences its runnables, but not the reconciles.
+        Raises NotLeading before the manager was elected, and always without leader election. Even in a sharded manager,
+        only one replica is the leader. The fencing token then protects the writes of the leader's runnables, but not
+        the writes of reconciles.
         """
         if self._campaign is None:
             raise NotLeading(f"manager {self.name!r} runs without leader election")
@@ -537,15 +558,17 @@ class Manager(Declarations):
     def run(self, stop: threading.Event | None = None) -> None:
         """Start everything, run until `stop` is set, then stop everything. Blocks; call it only once.
 
-        If the API server is unreachable, it waits for its caches: it logs the reason, and /readyz fails. Errors are
-        raised after everything was asked to stop. After LeadershipLost and ShutdownTimeout, code of this manager may
-        still be running: exit the process.
+        If the API server is unreachable, the manager keeps waiting for its caches to sync. Meanwhile it logs the
+        reason, and /readyz fails. Errors are raised only after all parts have been asked to stop. After LeadershipLost
+        or ShutdownTimeout, code of this manager may still be running, so exit the process.
 
-        :param stop: may be omitted in the main thread, where SIGTERM and SIGINT stop the manager too
-        :raises AddressUnavailable: it cannot listen on `http`
-        :raises LeadershipLost: the lease was lost; the workers were not waited for
-        :raises ManagerStopped: it has been run before
-        :raises RunnableFailed: a runnable or lifespan raised, or a new leader could update no controller's caches
+        :param stop: set this event to stop the manager. It may be omitted in the main thread, where SIGTERM and SIGINT
+            stop the manager too
+        :raises AddressUnavailable: the manager cannot listen on the `http` address
+        :raises LeadershipLost: the lease was lost. The manager has not waited for the workers
+        :raises ManagerStopped: the manager has been run before
+        :raises RunnableFailed: a runnable or lifespan raised, or a newly elected leader could not bring the caches of
+            any controller up to date
         :raises ShutdownTimeout: something was still running after `graceful_timeout`
         """
         self._lifecycle.run(stop)

@@ -21,20 +21,21 @@ class Runnable(Protocol):
     def run(self, stop: threading.Event) -> None:
         """Do the work, on a thread of its own.
 
-        :param stop: set when the manager stops; return within its `graceful_timeout` then
+        :param stop: set when the manager stops. The method must then return within the manager's `graceful_timeout`
         """
 
 
 def runnable_name(runnable: Runnable) -> str:
-    """Return the name for logs and errors: the runnable's `name`, or that of its class."""
+    """Return the name for logs and errors: the runnable's `name` attribute, or else its class name."""
     return str(getattr(runnable, "name", "") or type(runnable).__name__)
 
 
 class RunnableGroup:
     """Runs each runnable on its own thread. Thread-safe.
 
-    Runnables added before `start` start with it, later ones at once. When a runnable raises, `on_failure(name, error)`
-    is called on its thread; `Cancelled` does not count as a failure while the group is stopping.
+    Runnables that were added before `start` are started by that call. Runnables added later start at once. When a
+    runnable raises, `on_failure(name, error)` is called on the runnable's thread. `Cancelled` does not count as a
+    failure while the group is stopping.
     """
 
     def __init__(self, name: str, on_failure: Callable[[str, BaseException], None]) -> None:
@@ -70,7 +71,7 @@ class RunnableGroup:
             self.stop.set()
 
     def join(self, timeout: float | None = None) -> list[str]:
-        """Wait up to `timeout` seconds for all runnables to return; returns the names of those that have not.
+        """Wait up to `timeout` seconds for all runnables to end. Return the names of those that are still running.
 
         Call `request_stop` first.
         """
@@ -83,7 +84,7 @@ class RunnableGroup:
         name = runnable_name(runnable)
         for finished in [thread for thread in self._threads if thread.ident is not None and not thread.is_alive()]:
             del self._threads[finished]
-        # A daemon: a runnable that ignores its stop must not keep the process from ending.
+        # Use a daemon thread, so that a runnable that ignores `stop` cannot keep the process from exiting.
         thread = threading.Thread(target=self._run, args=(runnable, name), name=f"{self.name}-{name}", daemon=True)
         self._threads[thread] = name
         thread.start()
@@ -91,7 +92,7 @@ class RunnableGroup:
     def _run(self, runnable: Runnable, name: str) -> None:
         try:
             runnable.run(self.stop)
-        except BaseException as error:  # noqa: BLE001 - whatever ended it, the manager must hear of it
+        except BaseException as error:  # noqa: BLE001 - the manager must learn of any exception that ends a runnable
             if self.stop.is_set() and isinstance(error, Cancelled):
                 return
             _log.exception("%s failed", name, extra={"runnable": name})

@@ -1,11 +1,14 @@
-"""`Sharding`: makes the controllers of one replica follow the buckets that its `ShardElector` assigns to it.
+"""`Sharding`: limits the controllers of one replica to the buckets of keys that its `ShardElector` assigns to it.
 
-Gaining a bucket is like an election for its keys. The replica confirms that its caches are current, and then queues the
-keys as at a start. Meanwhile it goes on with its other keys. To give up a bucket, the replica starts no more reconciles
-in it, waits for those that run, stops its tasks and forgets its objects. Only then may another replica take it. All
-buckets share one deadline, which is checked before each request.
+Gaining a bucket is like winning an election for the bucket's keys. The replica confirms that its caches are current,
+and then queues the keys as it does at startup. Meanwhile it keeps reconciling its other keys.
 
-The replica also tells the others how much it can do, so that it has no share while it is starting, broken or stopping.
+To give up a bucket, the replica starts no more reconciles for the bucket's keys and waits for the running ones. It also
+stops the tasks of those keys and forgets their objects. Only then may another replica take the bucket. The replica
+holds all its buckets until one common deadline, which is checked before each request.
+
+The replica also publishes its `Ability` (how much of its work it can do) to the other replicas, so that it gets no
+buckets while it is starting, broken or stopping.
 """
 
 from __future__ import annotations
@@ -28,18 +31,19 @@ from workqueue import Clock
 
 _log = logging.getLogger(__name__)
 _POLL = 0.1
-_OFFER_SECONDS = 0.5  # between two checks of all caches
+_OFFER_SECONDS = 0.5  # how often all caches are checked to update the replica's ability
 _WARNING_SECONDS = 30.0
 
 
 class Sharding:
-    """A runnable of every replica.
+    """A runnable that applies the elector's bucket assignments. It runs on every replica.
 
-    :param assignments: filled by `elector`
+    :param assignments: the queue into which `elector` puts each new assignment
     :param controllers: returns the controllers of the manager
-    :param has_healthy_caches: whether all caches that are not optional have synced, and none has an error
-    :param confirm_caches: blocks until the caches are as new as the server is now, or hold back their readers
-    :param take_lead: starts the runnables of the leader, unless that has been done
+    :param has_healthy_caches: returns whether all required caches have synced and are free of errors
+    :param confirm_caches: blocks until each cache either is up to date with the server, or has been marked as behind,
+        which makes its readers wait
+    :param take_lead: starts the runnables of the leader, unless they have already been started
     :param clock: measures how long controllers have been unable to work
     """
 
@@ -60,7 +64,7 @@ class Sharding:
         self._assignments, self._elector, self._controllers = assignments, elector, controllers
         self._confirm_caches, self._take_lead, self._clock = confirm_caches, take_lead, clock
         self._has_healthy_caches = has_healthy_caches
-        # A bucket passes through these sets in this order. They may also contain `LEADER`.
+        # A bucket passes through the next four sets in order. The special bucket `LEADER` stands for the leadership.
         self._gained: set[int] = set()
         self._confirming: set[int] = set()
         self._buckets = frozenset[int]()
@@ -73,14 +77,14 @@ class Sharding:
         register_buckets(registry, lambda: len(self._buckets))
 
     def has(self, key: ObjectKey) -> bool:
-        """Whether a reconcile of `key` may start on this replica. Thread-safe."""
+        """Return whether a reconcile of `key` may start on this replica. Thread-safe."""
         return bucket_of(str(key)) in self._buckets
 
     def offer(self) -> None:
-        """Tell the elector how much this replica can do. Thread-safe.
+        """Tell the elector how much of its work this replica can do. Thread-safe.
 
-        A cache often fails for a moment, and moving all buckets would cost more than waiting. So a lower ability
-        counts only after one lease duration.
+        A cache often fails only for a moment, and moving all buckets would cost more than waiting. So a lower ability
+        is reported only after it has lasted for one lease duration.
         """
         if self._has_healthy_caches():
             ability = Ability.FULL
@@ -99,7 +103,7 @@ class Sharding:
             self._elector.offer(Ability.NONE)
 
     def run(self, stop: threading.Event) -> None:
-        """See `Runnable.run`. After `stop`, it goes on handing over buckets until no work is left."""
+        """See `Runnable.run`. After `stop` is set, keep handing over buckets until no work is left."""
         next_offer = 0.0
         while True:
             with suppress(Empty):
@@ -129,9 +133,10 @@ class Sharding:
         self._next_warning = time.monotonic() + _WARNING_SECONDS
 
     def _check_lead(self) -> None:
-        """Raise if this replica leads although another one has been able to do more for a whole lease duration.
+        """Raise if this replica is the leader although another replica has had a higher ability for a lease duration.
 
-        The runnables of a leader cannot be started a second time, so the process has to end, as in leader election.
+        The runnables of a leader cannot be started a second time. So giving up the leadership has to end the process,
+        as it does in ordinary leader election.
         """
         now = self._clock.now()
         if not self._has_gained_lead or self._is_leaving or self._ability >= self._elector.highest_ability:
@@ -142,7 +147,7 @@ class Sharding:
             )
 
     def _activate(self) -> None:
-        """Start work on gained buckets, once the caches show all that their previous replica has written."""
+        """Start work on gained buckets, once the caches show everything that the buckets' previous replica wrote."""
         if self._confirmation is not None and self._confirmation.done():
             self._confirmation.result()
             confirmed, self._confirming, self._confirmation = frozenset(self._confirming), set(), None
@@ -156,7 +161,7 @@ class Sharding:
             self._confirmation = _on_new_thread(self._confirm_caches)
 
     def _drain(self) -> bool:
-        """Confirm the buckets whose work has ended. Return whether any work on a key that we give up still runs."""
+        """Release the draining buckets whose work has ended. Return whether a key that we give up is still busy."""
         busy = {str(key) for controller in self._sharded() for key in controller.hand_over()}
         drained = self._draining - {bucket_of(key) for key in busy}
         self._draining -= drained

@@ -1,10 +1,11 @@
 """Turns SIGTERM and SIGINT into a request to stop.
 
-A Python signal handler runs between two instructions of the main thread, which may hold any lock at that moment, so the
-callback must not take one; a manager passes the `put` of a `SimpleQueue`, which is reentrant.
+A Python signal handler runs between two instructions of the main thread, which may hold any lock at that moment. So the
+callback must not acquire a lock. The manager passes `SimpleQueue.put` as the callback, which is reentrant.
 
-A forked child gets the previous handlers back, or it would survive the SIGTERM with which `multiprocessing` ends its
-workers. The signals are blocked during the fork, because Python discards those that reach the child before it runs.
+The previous handlers are restored in a forked child. Otherwise the child would survive the SIGTERM with which
+`multiprocessing` ends its workers. The signals are blocked during the fork, because Python discards signals that reach
+the child before it has started to run.
 """
 
 from __future__ import annotations
@@ -25,11 +26,13 @@ _masks: dict[int, set[int]] = {}  # the signal masks of the threads that are for
 
 @contextmanager
 def on_signals(notify: Callable[[str], object]) -> Iterator[None]:
-    """Within the block, call `notify` with the name of the first SIGTERM or SIGINT, and restore the previous handlers.
+    """Call `notify` with the name of the first SIGTERM or SIGINT that arrives during the ``with`` block.
 
-    A second Ctrl-C interrupts a shutdown that takes too long. A second SIGTERM has no effect, because `timeout` always
-    sends two. Does nothing outside the main thread, where Python does not allow signal handlers. `notify` must be safe
-    in a signal handler.
+    The previous handlers are restored when the block ends. A second Ctrl-C interrupts a shutdown that takes too long. A
+    second SIGTERM has no effect, because the `timeout` command always sends the signal twice.
+
+    This function does nothing outside the main thread, where Python does not allow signal handlers. `notify` must be
+    safe to call from a signal handler.
     """
     if threading.current_thread() is not threading.main_thread():
         yield
@@ -55,7 +58,7 @@ def on_signals(notify: Callable[[str], object]) -> Iterator[None]:
     try:
         yield
     finally:
-        if restore_all in _restorers:  # not in a forked child
+        if restore_all in _restorers:  # in a forked child, the handlers have already been restored
             restore_all()
             _restorers.remove(restore_all)
 

@@ -15,9 +15,11 @@ from pysedna.controller.loop.watches import Owns, Watch, every_object, to_all_ke
 
 
 class WatchedKinds:
-    """Controllers that watch a kind with the same options share one informer. The caller must hold the manager's lock.
+    """Finds or creates informers. Controllers that watch a kind with the same options share one informer.
 
-    :param namespaces: those of the manager, for a watch that names none
+    The caller must hold the manager's lock.
+
+    :param namespaces: the manager's namespaces, used for a watch that does not specify its own
     """
 
     def __init__(self, client: Client, informers: SharedInformerFactory, namespaces: Namespaces) -> None:
@@ -27,7 +29,7 @@ class WatchedKinds:
     def informer(self, watch: Watch) -> SharedInformer:
         """Return the informer for a watch."""
         variant = ""
-        if watch.transform is not None:  # other readers of the kind must not get what it leaves
+        if watch.transform is not None:  # use a separate informer, so that other readers get untransformed objects
             if watch.transform not in self._transforms:
                 self._transforms.append(watch.transform)
             variant = f"transform {self._transforms.index(watch.transform) + 1}"

@@ -1,7 +1,7 @@
-"""Derives permissions from what was added to a manager. Pure.
+"""Derives permissions from what was added to a manager. No I/O.
 
-Each rule here stands for a request that the library sends for a declaration. What depends on the code of a reconcile
-cannot be derived, and is declared with `Manager.permit`.
+Each permit in this module corresponds to a request that the library itself sends. The requests in a user's reconcile
+function cannot be derived, so the user declares them with `Manager.permit`.
 """
 
 from __future__ import annotations
@@ -21,13 +21,13 @@ from pysedna.controller.rbac.roles import RolePermit, role_permit
 
 _EVENT = ("v1", "Event")
 _LEASE = ("coordination.k8s.io/v1", "Lease")
-_RECORD = ("create", "patch")  # a repeated event is counted in the first one
+_RECORD = ("create", "patch")  # a repeated event is recorded by patching the count of the first Event
 
 
 @checked
 @dataclass(frozen=True, slots=True)
 class Permit:
-    """Verbs on a kind whose resource name and scope are not known yet. `namespaces` is as in `CacheOptions`."""
+    """Verbs on a kind whose resource name and scope are not known yet. For `namespaces`, see `CacheOptions`."""
 
     kind: Kind
     verbs: Sequence[str]
@@ -63,8 +63,8 @@ def declared_permit(
 
 
 def election_permits(lease: ObjectKey, *, sharded: bool) -> Iterator[Permit]:
-    """Yield what leader election needs."""
-    yield Permit(_LEASE, ["create"], lease.namespace)  # RBAC cannot limit it to a name, which is only in the body
+    """Yield the permits that leader election needs."""
+    yield Permit(_LEASE, ["create"], lease.namespace)  # RBAC cannot limit "create" by name: it does not see the body
     yield Permit(
         _LEASE, ["get", "watch", "update", *(["patch"] if sharded else [])], lease.namespace, names=[lease.name]
     )
@@ -74,15 +74,15 @@ def election_permits(lease: ObjectKey, *, sharded: bool) -> Iterator[Permit]:
 def controller_permits(
     own: Watch, watches: Sequence[Watch], owns: Sequence[Owns], resources: Resources
 ) -> Iterator[Permit]:
-    """Yield what a controller needs that has these watches, apart from the writes of its reconcile."""
+    """Yield the permits that a controller with these watches needs, apart from the writes of its reconcile."""
     for watch in (own, *watches):
-        # `Context.get` asks the server what a cache cannot answer, and reveals no more than `list` does.
+        # `Context.get` needs "get" when a cache cannot answer. That verb reveals no more than "list" already does.
         yield for_selected(watch.kind, watch, ["list", "watch"] if watch.metadata_only else ["get", "list", "watch"])
     namespaced = resources[own.kind].namespaced
-    yield for_selected(own.kind, own, ["get"])  # after a conflict
+    yield for_selected(own.kind, own, ["get"])  # to read the object again after a conflict
     yield Permit(_EVENT, _RECORD, own.namespaces if namespaced else "default")
     if any(resources[child.kind].namespaced or not namespaced for child in owns):
-        # The admission plugin OwnerReferencesPermissionEnforcement requires it for blockOwnerDeletion.
+        # The admission plugin OwnerReferencesPermissionEnforcement requires this permission to set blockOwnerDeletion.
         yield for_selected(own.kind, own, ["update"], "finalizers")
 
 

@@ -1,4 +1,4 @@
-"""`Permission`, and the roles and bindings that grant a set of them. Pure."""
+"""`Permission`, and the roles and bindings that grant a set of permissions. No I/O."""
 
 from __future__ import annotations
 
@@ -23,14 +23,15 @@ RBAC_GROUP = "rbac.authorization.k8s.io"
 class Permission:
     """One verb on one resource, in the terms of Kubernetes RBAC. See `Manager.permissions`.
 
-    As in a role, ``*`` stands for all API groups, resources or verbs, and ``*/scale`` for that subresource of all.
+    As in a role, ``*`` stands for all API groups, resources or verbs. The resource ``*/scale`` stands for the scale
+    subresource of all resources.
 
     :param api_group: such as "apps"; empty for the core group
     :param resource: the plural, with its subresource if any: "deployments" or "deployments/status"
     :param verb: such as "list"
-    :param name: limits it to the object of this name; empty for all objects
-    :param namespace: limits it to this namespace; empty for all namespaces, and for a cluster-scoped resource
-    :param url: instead of a resource, a path such as "/metrics"; a "*" at its end matches any text
+    :param name: limits the permission to the object with this name; empty for all objects
+    :param namespace: limits the permission to this namespace; empty for all namespaces or a cluster-scoped resource
+    :param url: a non-resource URL such as "/metrics", used instead of a resource. A trailing "*" matches any text
     """
 
     api_group: str
@@ -42,12 +43,12 @@ class Permission:
 
 
 def allows(granted: Collection[Permission], wanted: Permission) -> bool:
-    """Whether `wanted` is among the granted permissions, or is part of a broader one."""
+    """Return whether `wanted` is among the granted permissions, or is covered by a broader granted permission."""
     return wanted in granted or _has_broader(granted, wanted)
 
 
 def without_redundant(permissions: Iterable[Permission]) -> list[Permission]:
-    """Return the permissions that are not part of a broader one, sorted."""
+    """Return the permissions, sorted, without those that a broader permission in the list already covers."""
     granted = set(permissions)
     return sorted(permission for permission in granted if not _has_broader(granted, permission))
 
@@ -62,7 +63,7 @@ def _has_broader(granted: Collection[Permission], permission: Permission) -> boo
 
 
 def _covering(permission: Permission) -> Iterator[Permission]:
-    """Yield the permissions that include this one, as the API server decides it. "pods/*" is not a pattern there."""
+    """Yield the permissions that cover `permission` by the API server's rules, in which "pods/*" is no wildcard."""
     verbs = {permission.verb, "*"}
     if permission.url:
         path = permission.url.rstrip("*")
@@ -75,7 +76,7 @@ def _covering(permission: Permission) -> Iterator[Permission]:
 
 
 def policy_rules(permissions: Iterable[Permission]) -> dict[str, list[Json]]:
-    """Return the rules that grant exactly these permissions, by namespace. Those under "" are for a ClusterRole.
+    """Return the rules that grant exactly these permissions, by namespace. The rules under "" are for a ClusterRole.
 
     Resources of one API group share a rule if they have the same verbs and names.
     """
@@ -106,7 +107,8 @@ def policy_rules(permissions: Iterable[Permission]) -> dict[str, list[Json]]:
 def rbac_manifests(permissions: Iterable[Permission], service_account: KeyLike) -> list[dict[str, Any]]:
     """Return a ServiceAccount, and the roles and bindings that grant it exactly these permissions.
 
-    Each namespace that a permission names gets a Role. There is a ClusterRole only if a permission has no namespace.
+    A Role is generated for each namespace that occurs in the permissions. A ClusterRole is generated only if a
+    permission has no namespace.
 
     >>> manifests = rbac_manifests([Permission("", "secrets", "get", namespace="shop")], "operators/backup")
     >>> [manifest["kind"] for manifest in manifests]
@@ -114,7 +116,7 @@ def rbac_manifests(permissions: Iterable[Permission], service_account: KeyLike) 
     >>> manifests[1]["rules"]
     [{'apiGroups': [''], 'resources': ['secrets'], 'verbs': ['get']}]
 
-    :param permissions: such as those of `Manager.permissions`
+    :param permissions: the permissions to grant, such as the result of `Manager.permissions`
     :param service_account: an `ObjectKey` or "namespace/name"; the roles and bindings get the same name
     :raises ValueError: `service_account` has no namespace
     """

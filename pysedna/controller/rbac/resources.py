@@ -1,4 +1,4 @@
-"""Finds the resource name and the scope of a kind without discovery. Pure."""
+"""Finds the resource name and the scope of a kind without API discovery. No I/O."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ Definition = ObjectLike | ResourceInfo
 
 _CLUSTER_SCOPED = {
     *((GroupVersionKind(*kind).group, kind[1]) for kind, traits in TRAITS.items() if "cluster" in traits),
-    # The table has only the kinds that are stored.
+    # These review kinds are missing from TRAITS, which lists only kinds that the server stores.
     ("authentication.k8s.io", "TokenReview"),
     ("authorization.k8s.io", "SubjectAccessReview"),
 }
 
 
 class GroupResource(NamedTuple):
-    """A kind as RBAC names it."""
+    """The API group, resource name and scope by which RBAC refers to a kind."""
 
     group: str
     plural: str
@@ -28,7 +28,10 @@ class GroupResource(NamedTuple):
 
 
 class Resources:
-    """The built-in kinds and those of `definitions`. Any other kind counts as namespaced, with a regular plural."""
+    """Looks up the resource name and scope of built-in kinds, and of the kinds in `definitions`.
+
+    Any other kind is assumed to be namespaced and to have a regular plural.
+    """
 
     def __init__(self, definitions: Iterable[Definition]) -> None:
         definitions = [*definitions]
@@ -36,7 +39,7 @@ class Resources:
         self._without_status = {kind for definition in definitions for kind in _without_status(definition)}
 
     def has_status(self, kind: Kind) -> bool:
-        """Whether a custom kind has the subresource status. One that is not among the definitions is taken to."""
+        """Return whether a custom kind has the status subresource. Return True for a kind without a definition."""
         return kind_of(kind) not in self._without_status
 
     def __getitem__(self, kind: Kind) -> GroupResource:

@@ -1,7 +1,8 @@
-"""The permissions that a controller needs in order to grant a role. Pure.
+"""The permissions that a controller needs in order to grant a role. No I/O.
 
-Kubernetes prevents privilege escalation: to write or bind a role, a user must hold all of its permissions, or have the
-verb ``escalate`` or ``bind`` on it. Holding the permissions is the lesser privilege, so it is used wherever it works.
+Kubernetes prevents privilege escalation. To write or bind a role, a user must hold all of the role's permissions, or
+have the verb ``escalate`` or ``bind`` on the role. Holding the permissions is the lesser privilege, so this module
+prefers it wherever it works.
 """
 
 from __future__ import annotations
@@ -23,20 +24,26 @@ BINDINGS = ("RoleBinding", "ClusterRoleBinding")
 
 @dataclass(frozen=True, slots=True)
 class RolePermit:
-    """What it takes to grant one role. `namespace` is "" for the whole cluster, and None for those of the manager."""
+    """The permissions needed to grant one role.
+
+    `namespace` is "" for the whole cluster, and None for the manager's namespaces.
+    """
 
     needed: Sequence[Permission]
     namespace: str | None
 
     def permissions(self, resources: Resources, default_namespaces: Sequence[str] | None) -> Iterator[Permission]:
-        """Yield the permissions per namespace. As in a Role, the scope of a resource does not matter."""
+        """Yield the permissions for each namespace, even for a cluster-scoped resource, as a Role would list them."""
         namespaces = (default_namespaces or "") if self.namespace is None else self.namespace
         for namespace in [namespaces] if isinstance(namespaces, str) else namespaces:
             yield from (replace(permission, namespace=namespace) for permission in self.needed)
 
 
 def role_permit(obj: object, namespace: str | None = None) -> RolePermit:
-    """Return the permit for a role or a binding, given as a mapping or a model. `namespace` replaces its own."""
+    """Return the permit for a role or a binding, given as a mapping or a model.
+
+    :param namespace: overrides the namespace in the object's metadata
+    """
     manifest: Json = {}
     with suppress(TypeError):
         manifest = to_json(obj)
@@ -48,7 +55,8 @@ def role_permit(obj: object, namespace: str | None = None) -> RolePermit:
     if kind in BINDINGS:
         needed = [_bind(manifest.get("roleRef") or {}, subject)]
     elif (manifest.get("aggregationRule") or {}).get("clusterRoleSelectors"):
-        # It can collect any rule, so the only alternative that the API server accepts is to be a cluster administrator.
+        # An aggregated ClusterRole can collect any rule. Without "escalate" and "bind", the API server would accept it
+        # only from a cluster administrator.
         if not name:
             raise ValueError("a ClusterRole with an aggregationRule needs a metadata.name, to limit escalate to it")
         needed = [Permission(RBAC_GROUP, "clusterroles", verb, name) for verb in ("bind", "escalate")]

@@ -1,27 +1,30 @@
 """`Manager.reconciler`: decodes an object, calls the user's function, and manages its status, children and finalizer.
 
-`object_events` decides which events cause a reconcile. `reconciler` then reads the object and creates three things that
-last for this one reconcile: an `OwnerHandle`, which has the latest version of the object and sends all its writes, a
-`ChildSet` for its children, and a `StatusSession` for its status. `Reconciliation.run` takes them through these steps:
+`object_events` decides which events cause a reconcile. `reconciler` then reads the object and creates three helpers
+that last for this one reconcile. An `OwnerHandle` holds the latest version of the object and sends all writes to the
+object. A `ChildSet` manages the children, and a `StatusSession` manages the status. `Reconciliation.run` uses them in
+these steps:
 
 1. Store the status changes that the previous reconcile could not save.
 2. Add our finalizer if there is a `finalize` or `manages` function.
-3. Call the function with a copy of the object, see `call`. It applies its children through the package `children`.
+3. Call the user's function with a copy of the object, see `call`. The function applies its children through the package
+   `children`.
 4. Prune the children that are no longer desired.
-5. Compute the condition Ready (`status`), and write it with the function's changes (`status_writer`).
+5. Compute the Ready condition (`status`), and write it together with the function's changes (`status_writer`).
 
 For an object that is being deleted and has our finalizer, `Finalization.run` calls `finalize` instead. When that
 function has finished, we delete the children that cannot be left to the garbage collector, and remove the finalizer.
 
-An object that `manages` rejects is ignored, unless it has our finalizer. Then it has opted out, and is finalized too.
+An object for which `manages` returns False is ignored, unless it has our finalizer. The finalizer shows that the object
+was managed before and has opted out, so the object is finalized like a deleted one.
 
-For a paused object, none of this happens: `paused` only reports the pause.
+A paused object goes through none of these steps. The module `paused` only reports the pause.
 
 Invariants:
 
-- The work queue gives a key to one worker at a time, and only that reconcile uses the object's `record.Record`.
-- Of the changes that the function makes to its copy, only those to the status are stored. They are merged with what
+- The work queue gives a key to one worker at a time, and only that worker uses the object's `record.Record`.
+- The function may change its copy of the object, but only changes to the status are stored. They are merged with what
   other clients have written in the meantime, and are stored even if the function raises.
-- An unchanged status is not written, and the event of our own status write is dropped, see `object_events`.
+- An unchanged status is not written. The event that our own status write causes is dropped, see `object_events`.
 - Our finalizer is removed last. If a step fails or the process dies, `finalize` is called again.
 """

@@ -14,7 +14,7 @@ from pysedna.controller.reconciler.status_session import StatusSession
 
 
 def call_function(function: Function, children: ChildSet, session: StatusSession) -> Result | None:
-    """Call `function`, wait for its coroutine if it is async, and check what it has done."""
+    """Call `function`, and wait for it if it is async. Check its result, and warn about changes outside the status."""
     owner, attempt = children.owner, children.owner.attempt
     subject = session.copy_for_function()
     children.before_function()
@@ -32,10 +32,10 @@ def call_function(function: Function, children: ChildSet, session: StatusSession
 
 
 class PruneAfterwards:
-    """A context manager around the call of a function. At its end, it deletes the children that are no longer desired.
+    """A context manager around the call of the user's function. On exit, it prunes children that are no longer desired.
 
-    If the function has raised only because a child could not be written, all desired children are still known. So we
-    prune then too, because an old child may hold a port or a quota that the new child needs.
+    If the function raised only because a child could not be written, all desired children are still known. We prune in
+    that case too, because an old child may hold a port or a quota that the new child needs.
     """
 
     def __init__(self, children: ChildSet) -> None:

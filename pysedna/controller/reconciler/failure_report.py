@@ -1,4 +1,4 @@
-"""`ReportFailure`: tells the user about an exception of a reconcile, in an event and in the condition Ready."""
+"""`ReportFailure`: reports the exception of a reconcile in a Kubernetes event and in the Ready condition."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from pysedna.controller.reconciler.subject import UndecodableObject
 
 
 class ReportFailure:
-    """A context manager that reports what its block raises, and then lets the exception go on to the controller."""
+    """A context manager that reports an exception from its block, and then lets it propagate to the controller."""
 
     def __init__(self, owner: OwnerHandle, children: ChildSet, session: StatusSession) -> None:
         self._attempt, self._children, self._session, self._record = owner.attempt, children, session, session.record
@@ -36,13 +36,15 @@ class ReportFailure:
 
     def _report(self, error: Exception) -> None:
         obj = self._session.baseline.seen
-        # The library handles the conflicts of outdated children itself. A conflict that remains is a real rejection.
+        # The library itself retries a conflict that comes from an outdated copy of a child. If such a conflict persists
+        # and is raised to us, the server is really rejecting the write.
         is_rejection = self._children.failures.has_escalated(error)
         stale = isinstance(error, ConflictError) and not error.has_cause("FieldManagerConflict") and not is_rejection
         is_abandoned = stale or results.decide(error).ending is results.Ending.ABANDONED
-        # A conflict or a cancellation is not a failure of the object, so it gets no event and no Ready=False. Still
-        # save what the function has recorded so far.
-        # A timeout at the end of an opt-out is the same: if our finalizer is gone, nothing would clear the failure.
+        # A conflict or a cancellation is not a failure of the object, so it gets no event and no Ready=False. We still
+        # save the status changes that the function has made so far.
+        # A temporary error at the end of an opt-out is treated the same way. Our finalizer may already be gone, and
+        # then no later reconcile would clear the reported failure.
         if is_abandoned or (self._children.pruner.has_pruned_all and is_temporary(error)):
             self._try(self._session.write_without_report)
             return
@@ -57,11 +59,12 @@ class ReportFailure:
             self._record.verdict = failure
         write_error = self._try(lambda: self._session.write(failure))
         if write_error is not None and not is_temporary(write_error):
-            # The server may have rejected the function's status. Try to report the failure without it.
+            # The server may have rejected the function's status changes. Try to report the failure without them.
             base = self._session.baseline.stored
             write_error = self._try(lambda: self._session.write(failure, Change(base, base)))
         if write_error is not None and isinstance(error, TerminalError):
-            # A TerminalError is not retried, so its status would never be written. Raise the write's error instead.
+            # A TerminalError is not retried, so the failure would never reach the status. Raise the error of the status
+            # write instead, so that the reconcile is retried.
             raise write_error
 
     def _try(self, write: Callable[[], None]) -> Exception | None:

@@ -26,7 +26,7 @@ class Finalization:
     def run(self, seen: Policy | None) -> Result | None:
         """Clean up after the object, and remove our finalizer if nothing is left to wait for.
 
-        :param seen: what the events of the object have proved about its deletion
+        :param seen: the deletion policy that the object's watch events have shown, or None if it is unknown
         """
         children, session, result = self._children, self._session, None
         session.store_unsaved()
@@ -41,18 +41,18 @@ class Finalization:
             return self._release()
 
     def _wait_for_function(self, result: Result | None) -> Verdict | None:
-        """Return the verdict to report if the function has to be called again; None if it has finished."""
+        """Return the verdict to report if `finalize` has to be called again, or None if it has finished."""
         if result is not None and result.requeue_after is not None:
             return status.FINALIZING
         outcomes = [*self._children.outcomes.values()]
         if any(outcome.waiting for outcome in outcomes) and (unready := first_unready(outcomes)):
-            return status.not_ready(*unready)  # a later stage has yet to be applied
+            return status.not_ready(*unready)  # children of a later stage are still waiting to be applied
         return None
 
     def _delete_children(self, seen: Policy | None) -> Verdict | None:
-        """Delete what cannot be left to the garbage collector. Return a verdict if we have to wait for a child."""
+        """Delete the children that cannot be left to the garbage collector. Return a verdict if we must wait."""
         self._owner.check_not_deleted_meanwhile()
-        # An opt-out may have been undone while `finalize` was running. Ask the server before we delete children.
+        # The object may have opted in again while `finalize` was running. Ask the server before we delete children.
         live = None if self._owner.latest.is_deleted else self._owner.read_live()
         if live is not None and self._spec.is_managed(live):
             raise Cancelled("the object has opted in again")
@@ -70,7 +70,7 @@ class Finalization:
         )
 
     def _release(self) -> Result | None:
-        """Write the last status, and remove our finalizer."""
+        """Write the final status, and remove our finalizer."""
         has_opted_out = not self._owner.latest.is_deleted
         if has_opted_out:
             self._children.forget_all()
@@ -78,5 +78,5 @@ class Finalization:
         elif self._session.is_changed():
             self._session.write(None)
         self._owner.remove_finalizers(self._spec.finalizers)
-        # An object that has opted out causes no deletion event. It needs one more reconcile, which forgets it.
+        # No deletion event follows an opt-out. Reconcile once more, so that the reconciler drops the object's record.
         return Result(requeue_after=0) if has_opted_out else None

@@ -1,8 +1,9 @@
 """`ObjectEvents`: what a reconciler does with the events of the objects that it reconciles.
 
-Our own writes cause events too. If the status has a timestamp, reconciling for those would never end, so we drop an
-event whose version is the response to one of our writes. Every other event causes a reconcile unless the user's
-predicates filter it out. If another client has only replaced our Ready, that reconcile is delayed.
+Our own writes cause events too. If the status contained a timestamp, each reconcile would write the status and trigger
+the next reconcile. So we drop an event whose resourceVersion came from one of our own writes. Every other event causes
+a reconcile, unless the user's predicates filter it out. If another client has only overwritten our Ready condition,
+the reconcile is delayed.
 """
 
 from __future__ import annotations
@@ -25,12 +26,15 @@ from pysedna.controller.reconciler.status_writer import status_of
 from workqueue import Clock, WorkQueue
 
 _log = logging.getLogger(__name__)
-_FIRST_DELAY, _LONGEST_DELAY = 1.0, 300.0  # seconds until a Ready that another client has replaced is corrected
+_FIRST_DELAY, _LONGEST_DELAY = 1.0, 300.0  # seconds until we correct a Ready condition that another client overwrote
 _RESET_AFTER = 3600.0
 
 
 class ObjectEvents:
-    """Only the thread that delivers the events changes it. `reconciled` has the keys that have passed `predicates`."""
+    """Observes and filters the events of the reconciled kind. Only the thread that delivers events changes its state.
+
+    :param reconciled: the keys that have been reconciled before, and so have passed `predicates`
+    """
 
     def __init__(
         self,
@@ -43,12 +47,12 @@ class ObjectEvents:
     ) -> None:
         self._queue = queue
         self.deletions: dict[str, Policy | None] = {}
-        """By the uid of each object that is being deleted, what its events have proved about that deletion."""
+        """Maps the UID of each object that is being deleted to the deletion policy that its events have shown."""
         self._spec, self._versions, self._predicates, self._reconciled = spec, versions, predicates, reconciled
         self._delays: TTLCache[ObjectKey, float] = TTLCache(math.inf, _RESET_AFTER, clock.now)
 
     def observe(self, event: Event) -> None:
-        """Note how an object is being deleted. The cache may no longer show that when the object is reconciled."""
+        """Record an object's deletion policy, which the cache may no longer show when the object is reconciled."""
         obj = event.object
         if event.new is None:
             self.deletions.pop(obj.uid, None)
@@ -59,22 +63,25 @@ class ObjectEvents:
                 self._warn_of_other_finalizers(obj)
 
     def should_reconcile(self, event: Event) -> bool:
-        """A predicate, which includes those of the user."""
+        """Return whether `event` should queue a reconcile. This predicate also applies the user's predicates."""
         old, new = event.old, event.new
         if new is None:
-            return True  # whatever the user's predicates say: the reconcile drops the object's record
+            return True  # skip the user's predicates, because a reconcile has to drop the deleted object's record
         try:
             if self._spec.is_finalizing(new) and (old is None or not self._spec.is_finalizing(old)):
                 return True  # if a predicate hid this event, our finalizer would stay forever
             opts_in_or_out = old is not None and self._spec.is_managed(old) != self._spec.is_managed(new)
-        except Exception:  # noqa: BLE001 - `manages` may fail only for the old state; otherwise the reconcile reports it
+        except Exception:  # noqa: BLE001 - `manages` is user code
+            # Reconcile anyway. If `manages` fails for the new state and not only for the old one, the reconcile
+            # reports the error.
             return True
         if pause_changed(event) or opts_in_or_out:
-            # Predicates that filter updates must not hide this one. Those that exclude the whole object still count.
+            # Predicates that filter updates must not hide a change of the pause or of the opt-in. Predicates that
+            # exclude the whole object still apply. So the predicates see the event as an addition.
             added = Event(EventType.ADD, None, new, event.reason)
             return new.key in self._reconciled or all(predicate(added) for predicate in self._predicates)
-        # Ignore the event of our own status or finalizer write. It would reconcile again at once and cut short
-        # `requeue_after`. If a webhook has changed more in the same request, we do have to reconcile.
+        # Ignore the event of our own status or finalizer write. It would trigger a reconcile at once, before
+        # `requeue_after` has passed. But if a webhook changed other fields in the same request, we have to reconcile.
         if old is not None and self._versions.absorb(old, new) and _user_part(old) == _user_part(new):
             return False
         if old is None or not self._spec.reports_status or new.key not in self._reconciled:
@@ -87,9 +94,9 @@ class ObjectEvents:
         return False
 
     def _correct_later(self, key: ObjectKey) -> None:
-        """Schedule a reconcile to correct Ready, which a late write, a person or another operator has replaced.
+        """Schedule a reconcile to correct a Ready condition that a delayed write, a person or another operator changed.
 
-        Another operator would answer each correction with its own, so the delay doubles every time.
+        Another operator would overwrite each of our corrections again, so the delay doubles every time.
         """
         delay = self._delays[key] = min(2 * self._delays.get(key, 0.0), _LONGEST_DELAY) or _FIRST_DELAY
         _log.debug("%s %s: queued because another client has replaced Ready, due in %g s", self._spec.name, key, delay)
@@ -106,7 +113,10 @@ class ObjectEvents:
 
 
 def _only_reports(old: Object, new: Object) -> bool:
-    """Whether another writer has changed only our report. Without the subresource, that is a new generation."""
+    """Return whether another writer has changed only what the library reports in the status.
+
+    For a kind without the status subresource, such a write also increments the generation.
+    """
     before, after = status_of(old), status_of(new)
     if old.generation != new.generation:
         before[status.GENERATION] = after[status.GENERATION] = None
@@ -115,7 +125,10 @@ def _only_reports(old: Object, new: Object) -> bool:
 
 
 def _user_part(obj: Object) -> Json:
-    """Return `obj` without what our own writes change. A mutating webhook may change more in the same request."""
+    """Return `obj` without the fields that our own writes change.
+
+    Comparing the results shows whether a mutating webhook changed other fields during one of our writes.
+    """
     data = obj.to_dict()
     ours = dict.fromkeys(("resourceVersion", "managedFields", "generation", "finalizers"))
     annotations = {name: value for name, value in obj.annotations.items() if name != tracking.PROPAGATION}

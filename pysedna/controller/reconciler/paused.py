@@ -16,13 +16,14 @@ from pysedna.controller.reconciler.status_session import StatusSession
 def report_pause(owner: OwnerHandle, children: ChildSet, session: StatusSession, seen: Policy | None) -> Result | None:
     """Report that the object is paused, and leave it and its children alone.
 
-    :param seen: what the events of the object have proved about its deletion
+    :param seen: the deletion policy that the object's watch events have shown, or None if it is unknown
     """
     session.store_unsaved()
     verdict, result = status.ON_HOLD, None
     if owner.latest.is_deleted:
         verdict = status.DELETION_ON_HOLD
-        # The pause may outlast this process, and with it the evidence of how the object was deleted. Record that.
+        # The pause may outlast this process, which would lose the deletion policy that it learned from watch events.
+        # So record the policy on the object now.
         children.pruner.find_policy(seen)
     elif (function := session.shared.spec.while_paused) is not None:
         result = call_function(function, children, session)

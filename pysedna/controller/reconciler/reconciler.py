@@ -1,6 +1,6 @@
-"""`ObjectReconciler`: what `Manager.reconciler` declares, and what it remembers between reconciles.
+"""`ObjectReconciler`: the handler that `Manager.reconciler` creates, and the state that it keeps between reconciles.
 
-`reconciliation` and `finalization` have the steps of one reconcile.
+The steps of a single reconcile are in the modules `reconciliation` and `finalization`.
 """
 
 from __future__ import annotations
@@ -49,11 +49,12 @@ _LOADING = Result(requeue_after=0.1)
 class ObjectReconciler:
     """Runs the functions of `spec` for the objects that `own` selects.
 
-    `watches` are those that its controller needs: `own` with what this class has to see, then one for each of `owns`.
+    The attribute `watches` lists the watches that the reconciler's controller needs. The first is `own`, with this
+    class's predicate and observer. It is followed by one watch for each kind in `owns`.
 
-    :param queue: the work queue of its controller
+    :param queue: the controller's work queue
     :param cache_of: returns the cache for a watch
-    :param verdicts: shared by the reconcilers of a manager
+    :param verdicts: the verdicts on the Ready condition, which all reconcilers of a manager share
     """
 
     def __init__(
@@ -89,24 +90,26 @@ class ObjectReconciler:
         self.watches = [replace(own, predicates=[events.should_reconcile], observers=[events.observe]), *kinds.watches]
         self._queue, self._clock = queue, clock
         self._lock = threading.Lock()
-        # Owners that we finalized after the creation of a child had timed out. That child may still appear, and without
-        # an owner reference only we can delete it. The same goes for any late child of an owner that has opted out.
+        # Owners that we have finalized, but for which a child may still appear, because a create request that timed out
+        # can still take effect. If that child has no owner reference, the garbage collector will not delete it, so we
+        # have to. We also have to delete any child that appears after its owner has opted out.
         self._awaiting: TTLCache[ObjectKey, Object] = TTLCache(math.inf, _LATE_SECONDS, clock.now)
 
     def count_paused(self, is_ours: KeyFilter) -> int:
         """Return how many of this replica's objects are paused. Thread-safe."""
         paused = self._cache.by_index(self._paused_index, _PAUSED)
-        # Only managed objects have a record. Calling `manages` here would let one object fail the whole scrape.
+        # Use the records to tell which objects are managed. If we called `manages` here, an exception for one object
+        # would fail the whole metrics scrape.
         return sum(is_ours(obj.key) for obj in paused if self.spec.manages is None or obj.key in self._records)
 
     def drop(self, is_leaving: KeyFilter) -> list[ObjectKey]:
-        """See `Stateful`. What events prove about a deletion is kept: every replica sees the events of all objects."""
+        """See `Stateful`. The recorded deletion policies are kept, because every replica sees all objects' events."""
         for key in filter(is_leaving, [*self._records]):
             self._forget_unless(key, None)
             try:
                 if self.spec.forget is not None:
                     self.spec.forget(key)
-            except Exception:  # noqa: BLE001 - user code, which must not keep the object from moving
+            except Exception:  # noqa: BLE001 - an error in user code must not block the move to another replica
                 _log.exception("%s %s: forget has failed", self.spec.name, key)
         return []
 
@@ -122,12 +125,12 @@ class ObjectReconciler:
         record = self._records.get(key) or self._records.setdefault(key, self._new_record(obj))
         is_finalizing = self.spec.is_finalizing(obj)
         if is_finalizing and self.shared.engine.kinds.is_loading():
-            return _LOADING  # we could miss some children
+            return _LOADING  # a cache of children is still loading, so the cleanup could miss some children
         if obj.deletion_timestamp is not None:
             if not is_finalizing:
                 return None
-            # The cache shows a deletion before its event is delivered, and only the event may tell us whether to orphan
-            # the children. Wait for it.
+            # The cache shows a deletion before the event is delivered to us, and the event may be the only evidence of
+            # whether to orphan the children. So wait for the event.
             if obj.uid not in self._events.deletions:
                 return _LOADING
         owner, children, session = self._begin(obj, record, attempt)
@@ -140,21 +143,24 @@ class ObjectReconciler:
         finally:
             if children.needs_another_reconcile():
                 self._queue.add(key)
-            # Do this after an error too: the request that removes the finalizer may have timed out but succeeded.
+            # Remember the owner even after an error. The request that removes the finalizer may have timed out on our
+            # side and still have succeeded.
             if children.pruner.has_pruned_all or (record.unanswered and children.pruner.may_delete_outside):
                 with self._lock:
                     self._awaiting[obj.key] = obj
 
     def assume_cascade(self, obj: Object) -> None:
-        """Act as if the event of the deletion of `obj` had proved a cascade. For tools that deliver no events."""
+        """Act as if a watch event had shown a cascading deletion of `obj`. For tools that deliver no events."""
         self._events.deletions[obj.uid] = "Cascade"
 
     def prepare_preview(
         self, key: ObjectKey, attempt: Attempt, *, with_status: Json | None = None
     ) -> tuple[Reconciliation, ChildSet] | None:
-        """Return a reconciliation that knows nothing of earlier ones, and its children; None if the object is gone.
+        """Return a `Reconciliation` without state from earlier reconciles, and its `ChildSet`.
 
-        :param with_status: takes the place of the stored status
+        Returns None if the object is gone.
+
+        :param with_status: a status to use instead of the stored status
         """
         if (obj := self._read(key, attempt)) is None:
             return None
@@ -172,7 +178,7 @@ class ObjectReconciler:
         return owner, children, StatusSession(owner, children, record, self.shared)
 
     def _read(self, key: ObjectKey, attempt: Attempt) -> Object | None:
-        """Return the object. One that is not managed counts as gone, unless we still have to clean up after it."""
+        """Return the object, or None if it is gone. An unmanaged object counts as gone, unless it awaits cleanup."""
         cache = self._cache
         try:
             cached = cache.informer.lister.get(key)
@@ -180,7 +186,8 @@ class ObjectReconciler:
             raise TerminalError(f"no {cache.kind.kind} can have the key {str(key)!r}: {error}") from None
         if (obj := self._if_ours(cached)) is None:
             return None
-        # The function expects the whole object. And unlike a deletion, an opt-out may have been undone since.
+        # Read from the server in two cases. The cache may hold only a part of the object, but the function expects all
+        # of it. Or the cache shows an opt-out, which unlike a deletion may have been undone since.
         if cache.options.is_partial or (self.spec.is_finalizing(obj) and obj.deletion_timestamp is None):
             return self._if_ours(get_live(attempt.client.resource(cache.kind), key))
         return obj
@@ -189,7 +196,7 @@ class ObjectReconciler:
         return obj if obj is not None and (self.spec.is_finalizing(obj) or self.spec.is_managed(obj)) else None
 
     def _forget_unless(self, key: ObjectKey, current: Object | None) -> None:
-        """Drop all that is remembered for `key`, unless it is about `current`."""
+        """Drop the record and the verdict for `key`, unless they belong to `current` (the UIDs match)."""
         if (record := self._records.get(key)) is not None and (current is None or current.uid != record.uid):
             del self._records[key]
             self.shared.verdicts.forget(record.uid, self.spec.name)
@@ -201,11 +208,11 @@ class ObjectReconciler:
         backup whose owner has not been restored yet.
         """
         with self._lock:
-            if current is None:  # frees the memory of earlier owners; `get` ignores expired ones anyway
+            if current is None:  # this only frees memory, because `get` ignores expired entries anyway
                 self._awaiting.expire()
             owner = self._awaiting.get(key)
             if owner is not None and current is not None and owner.deletion_timestamp is None:
-                del self._awaiting[key]  # it has opted in again, or its cleanup is about to be repeated
+                del self._awaiting[key]  # the owner has opted in again, or its cleanup is about to be repeated
         if owner is not None and (current is None or current.uid != owner.uid):
             children = ChildSet(OwnerHandle(owner, self.shared.engine, attempt), self._new_record(owner))
             children.pruner.delete_late_children()

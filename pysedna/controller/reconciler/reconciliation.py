@@ -43,9 +43,9 @@ class Reconciliation:
         return with_delays(result, children)
 
     def preview(self) -> Json:
-        """Call the function and prune, without our finalizer and the status. The attempt must be a dry run.
+        """Call the function and prune, but add no finalizer and write no status. The attempt must be a dry run.
 
-        :return: the status as the function has left it
+        :return: the status with the function's changes
         """
         with PruneAfterwards(self._children):
             call_function(self._spec.reconcile, self._children, self._session)
@@ -53,7 +53,7 @@ class Reconciliation:
         return dict(with_changes(status_of(self._owner.obj), change.old, change.new))
 
     def _add_finalizer(self) -> None:
-        """Add our finalizer if there is something to finalize. It takes the place of the former finalizers."""
+        """Add our finalizer if there is something to finalize. The same write removes any `former_finalizers`."""
         obj, former = self._owner.obj, self._spec.former_finalizers
         is_missing = self._spec.needs_finalizer and self._owner.engine.finalizer not in obj.finalizers
         if is_missing or any(name in obj.finalizers for name in former):
@@ -70,26 +70,27 @@ class Reconciliation:
             raise Cancelled("the object has opted out")
 
     def _raise_failed_writes(self) -> None:
-        """Raise for the failed writes that the function has handled, so that the log and the metrics show them."""
+        """Raise TemporaryError for failed child writes that the function handled, so logs and metrics show them."""
         if errors := [error for error in self._children.failures.errors if not _is_expected(error)]:
             raise TemporaryError(redacted(self._owner.attempt, "; ".join(map(str, errors))))
 
     def _verdict_on_children(self) -> Verdict | None:
-        """Return what the condition Ready should say, or None if the library must leave the condition alone."""
+        """Return what the Ready condition should say, or None if the library must leave the condition alone."""
         children, stall, self._record.stall = self._children, self._record.stall, None
         if not self._spec.reports_status or self._session.function_sets_ready():
             return None
         if unready := first_unready([*children.outcomes.values()]):
-            child, state = unready  # the name of a child is no secret, even if a Secret has it as a host name
+            # Redact only the message. The child's name stays visible, even if a Secret contains it as a host name.
+            child, state = unready
             message = "; ".join(filter(None, (state.message, self._cause(child, state, stall))))
             return status.not_ready(child, Readiness(state.state, redacted(self._owner.attempt, message)))
         if children.is_complete:
             return status.ALL_READY
         if not self._spec.owns:
-            return None  # it has no children, so its function has done all its work
+            return None  # the reconciler owns no kinds, so the function has no children left to apply
         # The function returned before applying all children. observedGeneration still advances, and tools such as
         # kstatus would read an old Ready=True as success for the new spec. So report NotApplied, unless the function
-        # has its own Ready, or an earlier failure still stands.
+        # maintains its own Ready condition, or an earlier failure is still unresolved.
         baseline = self._session.baseline
         if status.has_current_ready_of_function(baseline.stored, baseline.seen.generation):
             return None
@@ -97,7 +98,7 @@ class Reconciliation:
         return last if last is not None and last.is_lasting else status.NOT_APPLIED
 
     def _cause(self, child: ChildId, state: Readiness, last: causes.Stall | None) -> str:
-        """Return what the pods of an unready child add to its message."""
+        """Return text for the Ready message that explains, based on a child's pods, why the child is not ready."""
         outcome, verdict = self._children.outcomes[child], self._record.verdict
         if outcome.stored is None or outcome.waiting or outcome.error or not self._session.shared.finds_causes:
             return ""
@@ -108,6 +109,6 @@ class Reconciliation:
 
 
 def _is_expected(error: Exception) -> bool:
-    """Whether a write has failed only because another client was faster, or because its namespace is being deleted."""
+    """Return whether a write failed only because another client was faster, or the namespace is being deleted."""
     is_ending = isinstance(error, ForbiddenError) and error.has_cause("NamespaceTerminating")
     return is_ending or isinstance(error, ConflictError | AlreadyExistsError)

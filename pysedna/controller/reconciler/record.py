@@ -14,27 +14,30 @@ from workqueue import Clock
 
 
 class Record(Memory):
-    """Only the reconcile of the object's key uses it, so it needs no lock."""
+    """What a reconciler remembers about one object. Only that object's reconcile uses it, so it needs no lock."""
 
     def __init__(self, obj: Object, clock: Clock, *, reports_status: bool) -> None:
         super().__init__(obj.uid, clock)
         self.verdict = verdict_of(status_of(obj))
-        """Our last verdict on Ready. Temporary errors of the server do not replace it."""
+        """Our last verdict on the Ready condition. A temporary server error does not replace it."""
         self.has_applied_all = _has_applied_all(obj) if reports_status else None
         self.stall: Stall | None = None
-        """The workload that our last verdict waits for."""
+        """The unready workload that our last verdict reported, with the cause found in its pods."""
         self.unsaved: Change | None = None
-        """What the function has changed in the status, if the server could not store that."""
+        """The function's changes to the status, if a temporary error kept the server from storing them."""
         self.left: Sequence[ChildId] = ()
-        """The remaining children that we have already warned about."""
+        """The children that are no longer desired but were not deleted, and that we have already warned about."""
         self.pause: Verdict | None = self.verdict
-        """The pause that has already been recorded as an event, if this is one."""
+        """If this is a pause verdict, the event that reports the pause has already been recorded."""
         self.status_error: type[Exception] | None = None
-        """The logged reason why the status cannot be written."""
+        """The type of the error of the last failed status write. A repeated error is not logged as a warning again."""
 
 
 def _has_applied_all(obj: Object) -> bool | None:
-    """Judge by the condition Ready. If the library has not written a true Ready, an earlier operator may have."""
+    """Infer from the Ready condition whether a reconcile has ever applied all children.
+
+    Returns None (unknown) if Ready is True but the library did not write it. An earlier operator may have written it.
+    """
     status = status_of(obj)
     if verdict_of(status) == ALL_READY:
         return True

@@ -14,9 +14,9 @@ from pysedna.controller.reconciler.verdicts import Verdicts
 class Shared:
     """The settings of a reconciler, and the state that does not belong to one object.
 
-    :param verdicts: shared with the other reconcilers of the manager
-    :param warned: the fields outside the status whose ignored change has already been logged
-    :param finds_causes: whether Ready explains an unready workload by its pods
+    :param verdicts: the verdicts on the Ready condition, which all reconcilers of the manager share
+    :param warned: the fields outside the status for which we have already logged that the function's change is ignored
+    :param finds_causes: whether to inspect the pods of an unready workload and add the cause to the Ready message
     """
 
     spec: ReconcilerSpec

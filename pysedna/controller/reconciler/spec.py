@@ -1,4 +1,4 @@
-"""`ReconcilerSpec`: the arguments of `Manager.reconciler`, checked, and the permissions that follow from them. Pure."""
+"""`ReconcilerSpec`: the validated arguments of `Manager.reconciler`, and the permissions that they require. No I/O."""
 
 from __future__ import annotations
 
@@ -29,7 +29,10 @@ _NAME = re.compile(r"[a-z0-9]([\w.-]{0,61}[a-z0-9])?", re.ASCII | re.IGNORECASE)
 
 
 def default_name(kind: Kind, manager: str) -> str:
-    """Return the name of a reconciler, such as "shop.app.example.com". Other programs may reconcile the same kind."""
+    """Return the default name of a reconciler, such as "shop.app.example.com".
+
+    The name includes the manager's name, because other programs may reconcile the same kind.
+    """
     group = kind_of(kind).group if is_custom(kind) else ""
     name = re.sub(r"[^a-z0-9.]+", "-", f"{manager}.{kind_of(kind).kind}.{group}".lower()).strip(".-")
     return name if len(name) <= 63 else f"{name[:54]}-{hashlib.sha256(name.encode()).hexdigest()[:8]}"
@@ -59,7 +62,7 @@ class ReconcilerSpec:
 
     @cached_property
     def reports_status(self) -> bool:
-        """Whether the library adds to the status. That of a built-in kind belongs to its own controller."""
+        """Whether the library adds its report to the status. A built-in kind's status is left to its own controller."""
         return self.report_status and is_custom(self.kind) and has_status(self.kind)
 
     @property
@@ -69,26 +72,29 @@ class ReconcilerSpec:
 
     @property
     def needs_finalizer(self) -> bool:
-        """Whether every managed object gets our finalizer. After an opt-out, only that shows that it was managed."""
+        """Whether every managed object gets our finalizer.
+
+        `manages` needs the finalizer too. After an opt-out, it is the only record that we managed the object.
+        """
         return self.finalize is not None or self.manages is not None
 
     def is_managed(self, obj: Object) -> bool:
-        """Whether `obj` has opted in, or does not have to. Raises whatever `manages` raises."""
+        """Return whether `obj` has opted in, or True if there is no `manages`. Raises whatever `manages` raises."""
         result = self.manages is None or self.manages(obj)
-        # Without a `return` the result is None, which as False would prune the children of all objects. The coroutine
-        # of an async function would count as True.
+        # Require a real bool. If `manages` lacks a `return`, its None would count as False and prune the children of
+        # all objects. If `manages` is async, its coroutine would count as True.
         expect(isinstance(result, bool), "the result of manages", "True or False", result)
         return result
 
     def has_opted_out(self, obj: Object) -> bool:
-        """Whether `manages` rejects `obj`. A failure of `manages` is no opt-out."""
+        """Return whether `manages` returns False for `obj`. An exception in `manages` does not count as an opt-out."""
         try:
             return not self.is_managed(obj)
-        except Exception:  # noqa: BLE001 - user code, which must not block the deletion of the object
+        except Exception:  # noqa: BLE001 - an error in user code must not block the deletion of the object
             return False
 
     def is_finalizing(self, obj: Object) -> bool:
-        """Whether `obj` waits for our cleanup, because it is being deleted or has opted out."""
+        """Return whether `obj` waits for our cleanup, because it is being deleted or has opted out."""
         if not (finalizers := obj.finalizers):
             return False
         is_deleted = obj.deletion_timestamp is not None
@@ -98,7 +104,7 @@ class ReconcilerSpec:
         return is_deleted and not self.finalizers.isdisjoint(finalizers) and self.is_managed(obj)
 
     def permits(self, options: CacheOptions, resources: Resources) -> Iterator[Permit]:
-        """Yield what the writes of the library need. `options` select the reconciled objects."""
+        """Yield the permits that the library's own writes need. `options` select the reconciled objects."""
         if is_custom(self.kind) and has_status(self.kind):
             yield for_selected(self.kind, options, ["patch"], "status" if resources.has_status(self.kind) else "")
         if (
@@ -119,7 +125,7 @@ class ReconcilerSpec:
                 yield Permit(kind, verbs, child.namespaces, subresource)
 
     def _is_noted(self, child: Owns, resources: Resources) -> bool:
-        """Whether such a child may give its owner a finalizer, or the record of completed Jobs."""
+        """Return whether a child of this kind may make us add a finalizer or a list of completed Jobs to its owner."""
         outside = child.namespaces is not None or not resources[child.kind].namespaced
         kind = kind_of(child.kind)
         return (kind.group, kind.kind) in (CRD, ("batch", "Job")) or (outside and resources[self.kind].namespaced)

@@ -1,4 +1,9 @@
-"""What the library adds to a status: observedGeneration, the dates of conditions, and three conditions. Pure."""
+"""Computes what the library adds to a status. No I/O.
+
+The library adds observedGeneration, the lastTransitionTime of conditions, and three conditions of its own: Ready,
+ChildrenLeft and ChildrenPaused. A "verdict" is the library's reason and message for one condition. A "report" is
+everything that the library has to say in its three conditions after a reconcile.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +22,8 @@ _FINALIZING, _NOT_APPLIED, _PAUSED = "Finalizing", "NotApplied", "Paused"
 # The worst reason comes first.
 _REASONS = (_PAUSED, *_FAILURES, _CHILD_FAILED, _CHILD_NOT_READY, _FINALIZING, _NOT_APPLIED, _CHILDREN_READY)
 CONDITIONS, GENERATION, CONDITION_GENERATION = "conditions", "observedGeneration", "conditions.observedGeneration"
-VERDICTS = "its own conditions"  # the three above, as opposed to the dates of the others
+# Stands for the library's three conditions. CONDITIONS alone only lets it set lastTransitionTime in other conditions.
+VERDICTS = "its own conditions"
 REPORTED_FIELDS = frozenset({CONDITIONS, GENERATION, CONDITION_GENERATION, VERDICTS})
 MESSAGE_LIMIT = 1024
 
@@ -30,12 +36,12 @@ class Verdict(NamedTuple):
 
     @property
     def is_failure(self) -> bool:
-        """Whether it reports an exception."""
+        """Whether the verdict reports an exception."""
         return self.reason in _FAILURES
 
     @property
     def is_lasting(self) -> bool:
-        """Whether it reports a failure that only a reconcile which applies the children can disprove."""
+        """Whether the verdict reports a failure that stays until a later reconcile applies the children."""
         return self.reason in (RECONCILE_FAILED, _CHILD_FAILED)
 
 
@@ -49,11 +55,11 @@ DELETION_ON_HOLD = Verdict(_PAUSED, f"the deletion waits until the annotation {P
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """What the library has to say after a reconcile.
+    """What the library reports in its conditions after a reconcile.
 
-    :param ready: None leaves the condition as it is, unless it reports an earlier failure
-    :param left: the children that are no longer desired but stay; None if that is not known
-    :param paused: the children that are paused; None if that is not known
+    :param ready: the verdict for Ready. With None, Ready stays as it is, unless it reports an earlier failure or pause
+    :param left: the children that are no longer desired but were not deleted, or None if they are not known
+    :param paused: the children that are paused, or None if they are not known
     """
 
     reconciler: str
@@ -63,31 +69,37 @@ class Report:
 
 
 def not_ready(child: ChildId, state: Readiness) -> Verdict:
-    """Return the verdict for an owner with this child."""
+    """Return the owner's verdict for a child that has failed or is not ready."""
     reason, verb = (_CHILD_FAILED, "has failed") if state.state == "Failed" else (_CHILD_NOT_READY, "is not ready")
     return Verdict(reason, f"{child} {verb}{': ' if state.message else ''}{state.message}"[:MESSAGE_LIMIT])
 
 
 def worst(verdicts: Iterable[Verdict]) -> Verdict | None:
-    """Return the verdict that counts if several reconcilers share the condition."""
+    """Return the most severe verdict. It is the one reported if several reconcilers share the Ready condition."""
     return min(verdicts, key=lambda verdict: (_REASONS.index(verdict.reason), verdict.message), default=None)
 
 
 def describe_left(children: Sequence[ChildId]) -> str:
-    """Return the message about children that are left."""
+    """Return the message about children that are no longer desired but were not deleted."""
     return f"no longer desired, but not deleted: {name_some(children)}"
 
 
 def with_report(
     status: Json, stored: Json, report: Report | None, *, fields: Collection[str], generation: int, now: str
 ) -> Json:
-    """Return `status` with the report. `stored` is on the server, and the kind has `fields` of `REPORTED_FIELDS`.
+    """Return `status` with the library's report added.
 
-    Conditions are never reordered. Some kinds append conditions as a log. If a type repeats, Ready is not added.
+    Conditions are never reordered. Some kinds use their conditions as a log, and append an entry for each change. So if
+    a condition type occurs more than once, Ready is not added.
+
+    :param stored: the status that is currently on the server
+    :param fields: the members of `REPORTED_FIELDS` that the kind supports
     """
-    # Without room for Ready, the old observedGeneration is the only sign that the children have not been applied.
+    # If the kind cannot store our Ready condition, we cannot report NotApplied. Then keep the old observedGeneration,
+    # as the only sign that the children have not been applied.
     is_silent = report is not None and report.ready == NOT_APPLIED and not {CONDITIONS, VERDICTS} <= {*fields}
-    # A pause applies no edit. If the object was created paused, write 0: kstatus takes a missing field for success.
+    # While an object is paused, edits of its spec are not applied, so observedGeneration stays. If the object was
+    # created paused, write 0, because kstatus treats a missing observedGeneration as success.
     is_paused = report is not None and report.ready in (ON_HOLD, DELETION_ON_HOLD)
     observed = stored.get(GENERATION, 0) if is_paused else generation
     result = status | ({GENERATION: observed} if GENERATION in fields and not is_silent else {})
@@ -96,7 +108,7 @@ def with_report(
         return result
     stamp = {GENERATION: generation} if CONDITION_GENERATION in fields else {}
     is_history = len({condition["type"] for condition in conditions}) < len(conditions)
-    # We cannot report on this object. Remove the conditions that we wrote earlier, or they would stay forever.
+    # If this object cannot hold our conditions, remove those that we wrote earlier. Otherwise they would stay forever.
     if report is not None and (is_history or VERDICTS not in fields):
         conditions = [each for each in conditions if not (each["type"] == READY and is_ours(each))]
         conditions, report = _with_children(conditions, Report(report.reconciler, left=(), paused=())), None
@@ -111,30 +123,33 @@ def with_report(
 
 
 def ready_of(status: Json) -> Json | None:
-    """Return the condition Ready, if there is one."""
+    """Return the Ready condition, if there is one."""
     return next((condition for condition in _conditions(status) or () if condition["type"] == READY), None)
 
 
 def is_ours(ready: Json | None) -> bool:
-    """Whether the library has written this condition Ready."""
+    """Return whether the library has written this Ready condition, judging by its reason."""
     return ready is not None and ready.get("reason") in _REASONS
 
 
 def verdict_of(status: Json) -> Verdict | None:
-    """Return the verdict in a stored status; None if the library has not written its condition Ready."""
+    """Return the verdict in a stored status, or None if the status has no Ready condition written by the library."""
     ready = ready_of(status)
     return Verdict(ready["reason"], str(ready.get("message", ""))) if ready is not None and is_ours(ready) else None
 
 
 def has_current_ready_of_function(status: Json, generation: int) -> bool:
-    """Whether a function has set Ready, and it may stay: it is not true, or is about this generation."""
+    """Return whether the status has a Ready condition that the user's function set, and that is still valid.
+
+    The condition is still valid if its status is not True, or if it was set for this generation.
+    """
     if (ready := ready_of(status)) is None or is_ours(ready):
         return False
     return ready.get("status") != "True" or ready.get(GENERATION, status.get(GENERATION)) == generation
 
 
 def only_replaces_verdict(old: Json, new: Json) -> bool:
-    """Whether `new` differs from `old` only in that another writer has replaced or removed our verdict."""
+    """Return whether the only difference between `old` and `new` is that our Ready was replaced or removed."""
     if not is_ours(ready_of(old)) or ready_of(old) == ready_of(new):
         return False
     rest = [
@@ -144,7 +159,7 @@ def only_replaces_verdict(old: Json, new: Json) -> bool:
 
 
 def _conditions(status: Json) -> list[Json] | None:
-    """Return the conditions; None if the field holds something else."""
+    """Return the conditions, or None if the field holds something other than a list of conditions."""
     conditions = status.get(CONDITIONS) or []
     valid = isinstance(conditions, list) and all(
         isinstance(c, dict) and isinstance(c.get("type"), str) for c in conditions
@@ -161,7 +176,7 @@ def _with_ready(conditions: list[Json], stored: Json | None, verdict: Verdict | 
 
 
 def _with_children(conditions: list[Json], report: Report) -> list[Json]:
-    """Set or remove the conditions that name children."""
+    """Set or remove the conditions ChildrenLeft and ChildrenPaused."""
     if report.left is not None:
         message = describe_left(report.left) if report.left else ""
         conditions = _with_signed(conditions, CHILDREN_LEFT, Verdict("NoLongerDesired", message), report.reconciler)
@@ -174,8 +189,8 @@ def _with_children(conditions: list[Json], report: Report) -> list[Json]:
 def _with_signed(conditions: list[Json], name: str, verdict: Verdict, reconciler: str) -> list[Json]:
     """Set a condition, or remove it if there is no message.
 
-    Several reconcilers may share the object. The message ends with the name of the one that wrote it, and the others
-    leave it alone.
+    Several reconcilers may reconcile the same object. So the message ends with the name of the reconciler that wrote
+    it, and the other reconcilers leave the condition alone.
     """
     signature = f" ({reconciler})"
     present = next((condition for condition in conditions if condition["type"] == name), None)
@@ -198,6 +213,7 @@ def _dated(condition: Json, previous: Json, stamp: Json, now: str) -> Json:
         return previous
     given, since = condition.get("lastTransitionTime"), previous.get("lastTransitionTime")
     if condition.get("status") != previous.get("status"):
-        # The status has flipped. Use the function's time if it has set a new one, and the current time otherwise.
+        # The condition's status has changed. If the function has set a new lastTransitionTime, use it. Otherwise use
+        # the current time.
         since = given if given != since else None
     return {**condition, **stamp, "lastTransitionTime": since or now}

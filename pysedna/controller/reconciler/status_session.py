@@ -1,7 +1,8 @@
 """`StatusSession`: the status of one object during one reconcile.
 
-The function changes the status of its own copy of the object. The session remembers what that copy started from, and so
-can tell the function's changes from those of other clients. `status_writer` merges the two and sends the result.
+The user's function changes the status of its own copy of the object. The session remembers the status that the copy
+started with, so it can distinguish the function's changes from changes by other clients. `status_writer` merges both
+sets of changes and sends the result.
 """
 
 from __future__ import annotations
@@ -35,11 +36,11 @@ from pysedna.controller.reconciler.status_writer import (
 )
 from pysedna.controller.reconciler.subject import Subject, is_custom
 
-_STATUS_SECONDS = 5.0  # to write the status of a reconcile that has used up its time
+_STATUS_SECONDS = 5.0  # time allowed for writing the status, even if the reconcile has passed its deadline
 
 
 class StatusSession:
-    """Hands out the function's copy of the object, and stores its status together with the library's report."""
+    """Creates the function's copy of the object, and stores the copy's status together with the library's report."""
 
     def __init__(self, owner: OwnerHandle, children: ChildSet, record: Record, shared: Shared) -> None:
         self.shared, self.record = shared, record
@@ -48,7 +49,10 @@ class StatusSession:
         self._subject: Subject | None = None
 
     def store_unsaved(self) -> None:
-        """Store the changes that the previous reconcile could not save, so that the function repeats no step."""
+        """Store the status changes that the previous reconcile could not save.
+
+        The status may record steps that the function has completed. Without them, the function would repeat the steps.
+        """
         if (change := self.record.unsaved) is not None:
             self.baseline = Baseline(self._owner.obj, change.old, change.old)
             self._store(change, None, self._attempt.client)
@@ -66,12 +70,12 @@ class StatusSession:
         return self.baseline.change(self.baseline.decoded if self._subject is None else self._subject.status())
 
     def is_changed(self) -> bool:
-        """Whether the function has changes to the status that are not yet saved."""
+        """Return whether the function has made changes to the status that are not yet saved."""
         change = self.change()
         return change.old != change.new
 
     def function_sets_ready(self) -> bool:
-        """Whether the function has set the condition Ready itself, so that the library must leave it alone."""
+        """Return whether the function has set the Ready condition itself, so that the library must leave it alone."""
         has_done_all = self._children.is_complete or not self.shared.spec.owns
         return self._subject is not None and self._subject.sets_ready(or_keeps=has_done_all)
 
@@ -95,12 +99,12 @@ class StatusSession:
         request: Request = "update", ChildId.of(owner.obj)
         if errors := retries.send(latest, {request: write}, one_by_one):
             raise errors[request]
-        if retries.failed_write(latest, request) is not None:  # an earlier failure: the write waits for its backoff
+        if retries.failed_write(latest, request) is not None:  # the write failed earlier and is still in its backoff
             owner.delays.append(retries.delay(latest, request))
         return written
 
     def write(self, verdict: Verdict | None, change: Change | None = None) -> None:
-        """Store the function's changes, or `change` in their place, together with the library's report."""
+        """Store the function's status changes together with the library's report. If given, store `change` instead."""
         spec, owner, left = self.shared.spec, self._owner, self._children.pruner.left
 
         def report() -> Report:
@@ -109,7 +113,8 @@ class StatusSession:
             combined = self.shared.verdicts.combine(owner.obj, spec.name, verdict)
             has_failed = verdict is not None and verdict.is_failure
             sets_ready = not has_failed and combined is not None and self.function_sets_ready()
-            # Finalizing may have failed because a cache of children cannot be read. Do not fail on that again.
+            # Finalizing may have failed because a cache of children cannot be read. Looking up the paused children
+            # would then fail in the same way, so skip the lookup.
             paused = None if has_failed and owner.latest.is_deleted else self._children.paused()
             return Report(spec.name, None if sets_ready else combined, left, paused)
 
@@ -125,12 +130,16 @@ class StatusSession:
         self._store(self.change(), lambda: report, self._attempt.client)
 
     def write_without_report(self) -> None:
-        """Store the function's changes, if there are any, although the reconcile has not finished."""
+        """Store only the function's status changes, if there are any. Used when the reconcile did not finish."""
         if self.is_changed():
             self._store(self.change(), None, self._attempt.client_for(_STATUS_SECONDS))
 
     def _store(self, change: Change, report: Reporter | None, client: Client) -> None:
-        """Write the status. If the server fails, the next reconcile stores `change` first, so no step runs twice."""
+        """Write the status.
+
+        After a temporary error, `change` is kept and the next reconcile stores it first. That way, the function does
+        not repeat a step that it has recorded in the status.
+        """
         writer = StatusWriter(self._owner, self.baseline, self.shared.fields, client, is_custom(self.shared.spec.kind))
         self.record.unsaved = None
         try:
@@ -156,7 +165,7 @@ class StatusSession:
         return None if before == after or desired == stored else {"status": merge_patch(stored, desired)}
 
     def _warn_of_remaining_children(self, left: Sequence[ChildId]) -> None:
-        # Warn once. After a restart the record is empty, but the stored condition shows that we already have.
+        # Warn only once. After a restart the record is empty, but the stored condition shows that we have warned.
         if left and left != self.record.left and status.describe_left(left) not in str(status_of(self.baseline.seen)):
             self._owner.warn(status.CHILDREN_LEFT, status.describe_left(left))
         self.record.left = left

@@ -1,4 +1,4 @@
-"""Stores what a reconcile has changed in the status of its object, on top of what others have written meanwhile."""
+"""Stores the status changes of a reconcile, merged with what other clients have written in the meantime."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ _CHECKED_WRITES = 4
 
 
 Reporter = Callable[[], Report]
-"""Asked again after a conflict, because another reconciler of the object may have changed its verdict."""
+"""Returns the report. It is called again after a conflict, because another reconciler may have changed its verdict."""
 
 
 class Change(NamedTuple):
-    """A status before and after a function has changed it. Both have the defaults of the model."""
+    """A status before and after a function has changed it. Both include the default values of the model."""
 
     old: Json
     new: Json
@@ -37,11 +37,11 @@ class Change(NamedTuple):
 
 @dataclass(slots=True)
 class Baseline:
-    """What the function has started from. Its changes to the status are the difference to this.
+    """The state that the user's function started from. Its status changes are computed relative to this state.
 
-    :param seen: the version of the object that the function got
+    :param seen: the version of the object that the function received
     :param stored: the status of `seen`, or the status that the function has last saved
-    :param decoded: `stored` as the model shows it, with defaults and without unknown fields
+    :param decoded: `stored` after decoding into the model, so with default values and without unknown fields
     """
 
     seen: Object
@@ -49,7 +49,7 @@ class Baseline:
     decoded: Json
 
     def change(self, after: Json) -> Change:
-        """Return the change that leads to `after`, the status of the model."""
+        """Return the change from this baseline to `after`, which is the current status of the model."""
         new = with_changes(self.stored, self.decoded, after)
         return Change(new if after == self.decoded else with_changes(self.stored, self.decoded, self.decoded), new)
 
@@ -67,12 +67,12 @@ def status_of(obj: Object) -> Json:
 
 
 def is_temporary(error: Exception) -> bool:
-    """Whether the same status may be accepted later."""
+    """Return whether a status write that failed with `error` may succeed if it is retried."""
     return isinstance(error, RequestError) and error.retriable
 
 
 class ReportedFields:
-    """The fields of `status.REPORTED_FIELDS` that one reconciler writes. It gives up those that the schema rejects."""
+    """The members of `status.REPORTED_FIELDS` that one reconciler writes, minus those that the schema rejects."""
 
     def __init__(self, reconciler: str, fields: Collection[str]) -> None:
         self.names = frozenset(fields)
@@ -126,7 +126,7 @@ class StatusWriter:
 
         The conditions that the function has set still get their lastTransitionTime.
         """
-        if report is None or status.CONDITIONS not in _refused(error):
+        if report is None or status.CONDITIONS not in _rejected_fields(error):
             return False
         try:
             self._write(change, report, self.fields.names - {status.VERDICTS})
@@ -136,15 +136,15 @@ class StatusWriter:
         return True
 
     def _write_without_report(self, change: Change, error: InvalidError) -> None:
-        # The error may also name a required field that the function has not set yet. `give_up` ignores those.
-        refused = _refused(error)
+        # The error may also mention a required field that the function has not set yet. `give_up` ignores such fields.
+        rejected = _rejected_fields(error)
         if change.old != change.new:
             self._write(change, None, ())
         # The function has changed nothing, so the server can only have rejected the library's conditions. Stop writing
         # the library's conditions, but go on setting lastTransitionTime in the function's conditions.
-        elif status.CONDITIONS in refused:
-            refused = refused - {status.CONDITIONS} | {status.VERDICTS}
-        self.fields.give_up(refused, error)
+        elif status.CONDITIONS in rejected:
+            rejected = rejected - {status.CONDITIONS} | {status.VERDICTS}
+        self.fields.give_up(rejected, error)
 
     def _write(self, change: Change, report: Reporter | None, fields: Collection[str]) -> None:
         owner, subresource = self.owner, status_subresource(self.owner.resource(self.client))
@@ -183,7 +183,10 @@ class StatusWriter:
                     raise
 
     def _withdraw_unrecognizable(self) -> None:
-        """We recognize our Ready by its reason. If the CRD prunes that, we could never update it again: remove it."""
+        """Remove our Ready condition if the server has pruned its reason, because the CRD lacks that field.
+
+        We recognize our own Ready condition by its reason. Without the reason, we could never update it again.
+        """
         stored = status_of(self.owner.obj)
         if (ready := status.ready_of(stored)) is not None and "reason" not in ready:
             self.fields.give_up({status.VERDICTS}, "conditions have no field reason")
@@ -206,25 +209,29 @@ def _with_report(
     *,
     has_subresource: bool,
 ) -> Json:
-    """Return the status `changed` with the report. The function has `seen` one version; `current` is the latest."""
+    """Return the status `changed` with the report added.
+
+    `seen` is the version of the object that the function received, and `current` is the latest version.
+    """
     # Without a report the reconcile has not finished, so observedGeneration must not advance yet.
     fields = {*fields} - ({status.GENERATION} if report is None else set())
     dated = partial(status.with_report, changed, stored, report, now=rfc3339(time.time()))
     if has_subresource:
         return dated(fields=fields, generation=seen.generation)
-    # Without the status subresource, every status write increments the generation. A generation in our conditions would
-    # force writes that outdate the conditions of other writers, so leave it out.
+    # Without the status subresource, every status write increments the generation. If our conditions had an
+    # observedGeneration, each write by another client would make us write again, and our write would in turn make that
+    # client's conditions outdated. So leave observedGeneration out of the conditions.
     fields -= {status.CONDITION_GENERATION}
     # The spec has changed during the reconcile. Report the generation that the function has seen.
     if content_of(current) != content_of(seen):
         return dated(fields=fields, generation=seen.generation)
-    # If we have to write, that write creates the next generation, so report that one.
+    # If the status has to be written, the write itself increments the generation. So report the incremented generation.
     desired = dated(fields=fields, generation=current.generation)
     return desired if desired == stored else dated(fields=fields, generation=current.generation + 1)
 
 
 def _log_readiness(obj: Object, old: Json, new: Json) -> None:
-    """Log a change of the condition Ready, so that the log shows what a rollout waits for, and when it ends."""
+    """Log a change of the Ready condition, so that the log shows what a rollout waits for, and when it ends."""
     if not _log.isEnabledFor(logging.INFO):
         return
     before, after = (
@@ -235,12 +242,12 @@ def _log_readiness(obj: Object, old: Json, new: Json) -> None:
         _log.info("%s %s: Ready=%s (%s)", obj.kind, obj.key, after[0], after[2] or after[1])
 
 
-def _refused(error: InvalidError) -> set[str]:
+def _rejected_fields(error: InvalidError) -> set[str]:
     return {cause.get("field", "").removeprefix("status.").partition("[")[0] for cause in error.causes}
 
 
 def _required_but_empty(error: InvalidError, model: Json, sent: Json) -> Json:
-    """Return the empty lists and maps of `model` that the schema requires. They are not sent otherwise."""
+    """Return the empty lists and maps of `model` that `error` reports as required. Normally they are not sent."""
     causes = [cause for cause in error.causes if cause.get("reason") == "FieldValueRequired"]
     names = {cause.get("field", "").removeprefix("status.") for cause in causes}
     return {name: model[name] for name in names - sent.keys() if model.get(name) in ([], {})}

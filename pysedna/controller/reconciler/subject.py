@@ -1,4 +1,4 @@
-"""`Subject`: the copy of an object that a reconcile gets, and what the reconcile has changed in it. Pure."""
+"""`Subject`: the copy of an object that a reconcile gets, and what the reconcile has changed in it. No I/O."""
 
 from __future__ import annotations
 
@@ -20,19 +20,22 @@ class UndecodableObject(TerminalError):
 
 
 def is_custom(kind: Kind) -> bool:
-    """Whether a kind is a custom resource, judging by its class or its API group."""
+    """Return whether a kind is a custom resource, judging by its class or its API group."""
     return (isinstance(kind, type) and issubclass(kind, CustomResource)) or is_custom_group(kind_of(kind).group)
 
 
 def has_status(kind: Kind) -> bool:
-    """Whether a reconcile can change the status of this kind."""
+    """Return whether a reconcile can change the status of this kind."""
     return not isinstance(kind, type) or "status" in inspect.signature(kind).parameters
 
 
 class Subject:
-    """An object as `model`: an instance of `kind`, or a dict. Raises UndecodableObject.
+    """A decoded copy of an object. The attribute `model` is an instance of `kind`, or a dict.
 
-    The object may itself be a child. We hide our marks, because functions often copy its labels to selectors and pods.
+    The object may itself be a child of another object. Our tracking labels and annotations are removed from the copy,
+    because reconcile functions often copy an object's labels to selectors and pods.
+
+    :raises UndecodableObject: the object does not match the class `kind`
     """
 
     def __init__(self, obj: Object, kind: Kind) -> None:
@@ -50,11 +53,12 @@ class Subject:
         return _status(self.model)
 
     def sets_ready(self, *, or_keeps: bool) -> bool:
-        """Whether the condition Ready is the reconcile's own.
+        """Return whether the user's function has set the Ready condition itself.
 
-        Only `Status.set` shows that it was set to the value that it had. Otherwise, its reason has to tell.
+        The function may set Ready to the value that it already had. With a `Status` model we can detect that, because
+        `Status.set` creates a new condition object. With other models, we have to judge by the condition's reason.
 
-        :param or_keeps: an unchanged condition that the library has not written counts too
+        :param or_keeps: also return True for an unchanged Ready condition that the library did not write
         """
         if isinstance(getattr(self.model, "status", None), Status):
             return (condition := _ready(self.model)) is not None and condition is not self._ready
@@ -83,7 +87,8 @@ def _decode(obj: Object, kind: Kind) -> Any:
             return from_object(obj, kind)
         data = obj.to_dict()
     except MalformedObjectError as error:
-        # The repr has the resourceVersion. In the status, it would change the message with every write.
+        # Remove the repr from the message, because it contains the resourceVersion. The message is stored in the
+        # status, so it would otherwise change with every status write.
         raise UndecodableObject(str(error).replace(repr(obj), f"cannot decode {obj.key}")) from None
     return data | {"status": data.get("status") or {}}
 

@@ -1,4 +1,4 @@
-"""`Verdicts`: lets the reconcilers of one manager share the condition Ready of an object."""
+"""`Verdicts`: lets the reconcilers of one manager share the Ready condition of an object."""
 
 from __future__ import annotations
 
@@ -14,12 +14,15 @@ class Verdicts:
 
     def __init__(self) -> None:
         self.selects: dict[str, Callable[[Object], bool]] = {}
-        """By reconciler, whether it selects an object. If not, its last verdict is stale and is ignored."""
+        """For each reconciler, a function that returns whether the reconciler's cache selects an object.
+
+        If a reconciler no longer selects an object, its last verdict on that object is stale and is ignored.
+        """
         self._lock = threading.Lock()
         self._verdicts: dict[str, dict[str, Verdict]] = {}  # by uid and reconciler
 
     def combine(self, obj: Object, reconciler: str, verdict: Verdict | None) -> Verdict | None:
-        """Note the verdict of a reconciler, and return the one to report: the worst of all."""
+        """Record a reconciler's verdict, and return the most severe verdict of all reconcilers on `obj`."""
         if verdict is None:
             self.forget(obj.uid, reconciler)
         with self._lock:

@@ -1,4 +1,4 @@
-"""The Mutating- and ValidatingWebhookConfiguration that make an API server call the webhooks of a manager. Pure."""
+"""Builds the webhook configurations that make an API server call the admission webhooks of a manager. No I/O."""
 
 from __future__ import annotations
 
@@ -24,12 +24,13 @@ def webhook_configurations(
     plural: Callable[[GroupVersionKind], str],
     namespaces: Sequence[str] | None = None,
 ) -> list[Json]:
-    """Return the mutating and the validating configuration; one that would be empty is left out.
+    """Return the mutating and the validating webhook configuration. A configuration without webhooks is left out.
 
-    Behind a Service, webhooks for built-in kinds skip kube-system and the namespace of the Service, unless
-    `namespaces` names them. Otherwise they could block their own pods, or those of the pod network.
+    If the webhooks are served behind a Service, the webhooks for built-in kinds skip kube-system and the namespace of
+    the Service, unless `namespaces` lists them. Otherwise an unavailable webhook could block the creation of its own
+    pods, or of the pods that provide the pod network.
 
-    :param webhooks: those of `Manager.webhooks`
+    :param webhooks: the result of `Manager.webhooks`
     :param name: the name of both configurations
     :param client_config: where the server is, without a path: ``{"service": {"namespace": ..., "name": ...}}`` or
         ``{"url": "https://HOST:PORT"}``, and optionally the ``caBundle``

@@ -1,7 +1,7 @@
-"""Converts objects between the versions of a custom kind, and points definitions at the conversion webhook.
+"""Converts objects between the versions of a custom kind, and configures CRDs to use the conversion webhook.
 
 As in controller-runtime, one version of a kind is the hub, and each other version (a spoke) converts to and from it.
-The user's functions convert what differs. Everything else is carried over here.
+The user's functions convert the fields that differ between the versions. This module copies everything else.
 """
 
 from __future__ import annotations
@@ -31,9 +31,9 @@ class Conversion:
 
     :param hub: the class of the version that all others convert to and from
     :param spoke: the class of another version of the same kind
-    :param to_hub: returns a `hub` for a `spoke`
-    :param from_hub: returns a `spoke` for a `hub`
-    :raises TypeError: a class does not stand for a kind, or a function is missing or async
+    :param to_hub: converts an instance of `spoke` to an instance of `hub`
+    :param from_hub: converts an instance of `hub` to an instance of `spoke`
+    :raises TypeError: a class is not the model of a kind, or a function is missing or async
     :raises ValueError: the classes are not two versions of one kind
     """
 
@@ -63,7 +63,7 @@ def check_addition(conversions: Iterable[Conversion], new: Conversion) -> None:
 def with_conversion_webhook(
     definitions: Iterable[Mapping[str, Any]], conversions: Sequence[Conversion], client_config: Mapping[str, Any]
 ) -> list[Json]:
-    """Return the definitions, with ``spec.conversion`` set in those whose kind has conversions.
+    """Return the CRDs, with ``spec.conversion`` set in each CRD whose kind has conversions.
 
     :param client_config: a ``WebhookClientConfig`` with a ``url`` or a ``service``; the path is added to it
     :raises ValueError: see `check_conversions`
@@ -78,7 +78,7 @@ def with_conversion_webhook(
 
 
 def check_conversions(definitions: Iterable[Mapping[str, Any]], conversions: Sequence[Conversion]) -> None:
-    """Raise ValueError if a version lacks a conversion that it needs, or a conversion has no version in a CRD."""
+    """Raise ValueError if a CRD version lacks a conversion that it needs, or if a converted version is in no CRD."""
     by_name = {_defined_name(definition): definition for definition in definitions}
     for conversion in conversions:
         if _name(conversion.hub) not in by_name:
@@ -102,19 +102,19 @@ def check_conversions(definitions: Iterable[Mapping[str, Any]], conversions: Seq
 
 
 def needs_conversion(definition: Mapping[str, Any]) -> bool:
-    """Whether a definition needs a conversion webhook, and does not say where it is."""
+    """Return whether a CRD has the conversion strategy Webhook, but no webhook is configured in it."""
     conversion = definition["spec"].get("conversion") or {}
     return conversion.get("strategy") == "Webhook" and not conversion.get("webhook")
 
 
 def convert(obj: Json, api_version: str, conversions: Iterable[Conversion]) -> Json:
-    """Return an object in another version, through the hub if neither version is the hub. `obj` is not changed.
+    """Return `obj` converted to another version, through the hub if neither version is the hub. `obj` is not changed.
 
-    Besides the exceptions of the conversion functions, it raises:
+    Exceptions from the conversion functions propagate.
 
     :raises LookupError: there is no conversion for one of the versions
     :raises MalformedObjectError: the object, or what a function returns, does not match its class
-    :raises TypeError: a function returns an instance of another class
+    :raises TypeError: a function returns an instance of the wrong class
     """
     if obj["apiVersion"] == api_version:
         return obj
@@ -133,7 +133,10 @@ def convert(obj: Json, api_version: str, conversions: Iterable[Conversion]) -> J
 
 
 def encode(model: object) -> Json:
-    """Like `to_json`, but keeps None in a nullable field: without it, the field would be missing or get its default."""
+    """Encode a model like `to_json`, but keep None in nullable fields.
+
+    If the null were dropped, the field would be missing or would get its default value.
+    """
     cls: type = type(model)
     data = to_json(model)
     if hasattr(model, "model_dump"):  # pydantic
@@ -157,7 +160,7 @@ def _restore_nulls(data: Any, with_nulls: Any, schema: Json) -> None:
 
 
 def _call(function: Callable[[Any], Any], obj: Json, source: type, target: type) -> Json:
-    """Convert an object with a function, and add what the function may leave out."""
+    """Convert an object with the user's function, and add the metadata and status that the function may leave out."""
     try:
         argument: object = from_object(obj, source)
     except MalformedObjectError:
@@ -172,7 +175,7 @@ def _call(function: Callable[[Any], Any], obj: Json, source: type, target: type)
     result = encode(returned)
     result["metadata"] = _metadata(obj, before, to_json(argument), result)
     try:
-        from_object(result, target)  # the API server would store it without validation
+        from_object(result, target)  # validate here, because the API server does not validate converted objects
     except MalformedObjectError as error:
         raise MalformedObjectError(f"{called} returned an invalid object: {error}") from None
     status = result.pop("status", None)
@@ -183,9 +186,10 @@ def _call(function: Callable[[Any], Any], obj: Json, source: type, target: type)
 
 
 def _metadata(obj: Json, before: Json, after: Json, result: Json) -> Json:
-    """Return the metadata of `obj` with the changes to labels and annotations; the API server allows no others.
+    """Return the metadata of `obj` with the function's changes to labels and annotations.
 
-    `before` and `after` are the argument of the function. They lack the metadata that its class does not declare.
+    The API server allows a conversion to change no other metadata. `before` and `after` are the function's argument
+    before and after the call. They lack any metadata that the argument's class does not declare.
     """
     metadata = dict(obj.get("metadata", {}))
     for field in ("labels", "annotations"):

@@ -1,7 +1,8 @@
-"""Converts objects that lack required fields, which no conversion function could be given. Pure.
+"""Converts partial objects, which lack required fields and so cannot be passed to a conversion function. No I/O.
 
-The API server sends one when a client switches to another version in a server-side apply. To find the fields to delete,
-it removes those that the client applied before and converts the rest (structured-merge-diff's ``Updater.prune``).
+The API server sends a partial object when a client switches to another version in a server-side apply. To find out
+which fields to delete, the server removes the fields that the client applied before, and has the rest converted (see
+``Updater.prune`` in structured-merge-diff).
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ _HEADER = ("apiVersion", "kind", "metadata")
 
 
 def convert_partial(obj: Json, source: Json, target: Json) -> Json | None:
-    """Return the fields of a partial object that both schemas have, and its metadata.
+    """Return the metadata of a partial object, and those of its fields that both schemas have.
 
     Returns None if the object is not partial, or if a value would be lost. Parts of the status may be lost, because
     the controller restores them.
@@ -41,7 +42,7 @@ def _lacks_required(value: Any, schema: Json) -> bool:
 
 
 def _common(fields: Json, source: Json, target: Json, path: str, lost: list[str]) -> Json:
-    """Return the fields that mean the same in both schemas. Adds the paths of the others to `lost`, unless unset."""
+    """Return the fields that mean the same in both schemas. Add the path of every other field that is set to `lost`."""
     result = {}
     for name, value in fields.items():
         old, new = _field(source, name), _field(target, name)

@@ -1,4 +1,4 @@
-"""`AdmissionRequest`: what the function of a webhook gets besides the object, and how it denies and warns."""
+"""`AdmissionRequest`: the request details that a webhook function gets, with methods to deny the request or to warn."""
 
 from __future__ import annotations
 
@@ -37,8 +37,8 @@ class AdmissionRequest(Generic[T]):
     operation: Operation = "CREATE"
     """CREATE, UPDATE (which includes patches) or DELETE."""
     old: T | None = field(default=None, repr=False)
-    """The stored object during an UPDATE, otherwise None. Also None if the stored object does not match its class,
-    so that it can be repaired."""
+    """The stored object during an UPDATE, otherwise None. It is also None if the stored object does not match its
+    class, so that an update can still repair such an object."""
     namespace: str = ""
     """The namespace of the object; empty for a cluster-scoped kind."""
     user: str = ""
@@ -46,7 +46,7 @@ class AdmissionRequest(Generic[T]):
     groups: tuple[str, ...] = ()
     """The groups of that user."""
     dry_run: bool = False
-    """Whether the object will not be stored, as with ``kubectl apply --dry-run=server``."""
+    """Whether the request is a dry run that stores nothing, as with ``kubectl apply --dry-run=server``."""
     denials: list[Denial] = field(default_factory=list)
     """The field and the message of each call of `deny`."""
     warnings: list[str] = field(default_factory=list)
@@ -55,10 +55,10 @@ class AdmissionRequest(Generic[T]):
     """What `state` returns for each lifespan."""
 
     def state(self, lifespan: Lifespan[V]) -> V:
-        """Return the value of a lifespan. A webhook runs on a thread, so it cannot await the value's coroutines.
+        """Return the value of a lifespan. A webhook runs on a thread, so it cannot await async methods of the value.
 
         :param lifespan: the function that was passed to `Manager.lifespan`
-        :raises ControllerError: it was not, or the manager is not running
+        :raises ControllerError: the function was not passed to `Manager.lifespan`, or the manager is not running
         """
         return value_of(self.lifespans, lifespan)
 
@@ -77,6 +77,6 @@ class AdmissionRequest(Generic[T]):
     def warn(self, message: str) -> None:
         """Send a warning to the client, whether or not the request is denied. kubectl prints it.
 
-        :param message: one line; the API server may cut it after 256 characters
+        :param message: a single line of text. The API server may truncate it after 256 characters
         """
         self.warnings.append(message)

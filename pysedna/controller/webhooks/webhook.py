@@ -19,7 +19,7 @@ class Webhook:
     """A mutating or validating webhook, as `Manager.webhook` declares it."""
 
     kind: Kind
-    """The class into which objects are decoded; or (api_version, kind), for dicts."""
+    """The class into which objects are decoded, or (api_version, kind) if the function takes dicts."""
     function: Callable[[Any, AdmissionRequest[Any]], object]
     """Called with the object and the request. It must return None."""
     mutating: bool = False
@@ -39,7 +39,7 @@ class Webhook:
 
     @property
     def path(self) -> str:
-        """Where it is served, as in controller-runtime: "/mutate-apps-v1-deployment", "/validate--v1-pod"."""
+        """The URL path, named as in controller-runtime: "/mutate-apps-v1-deployment" or "/validate--v1-pod"."""
         api_version, kind = kind_of(self.kind)
         group, _, version = api_version.rpartition("/")
         return f"/{'mutate' if self.mutating else 'validate'}-{group.replace('.', '-')}-{version}-{kind.lower()}"

@@ -1,4 +1,4 @@
-"""The kinds of children that have rules of their own, one module each. `rules.KindRules` is their interface.
+"""Special rules for some kinds of children, with one module per kind. `rules.KindRules` is their common interface.
 
 The rest of the package `children` calls that interface, and does not know which kinds are special.
 """

@@ -1,8 +1,8 @@
 """`JobRules`: keeps a completed Job from running again after it has been deleted.
 
-An annotation of the owner records the Jobs that have completed. A Job with ttlSecondsAfterFinished could finish and
-disappear while the operator is down, and we would run it again. So we set the TTL only after recording the Job. A
-failed Job is not recorded: it stays, and deleting it is the way to try again.
+An annotation of the owner, the *record*, lists the Jobs that have completed. A Job with ttlSecondsAfterFinished could
+finish and disappear while the operator is down, and we would run it again. So we set the TTL only after recording the
+Job. A failed Job is not recorded. It stays in the cluster, and the user deletes it to run it again.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ _WITHHELD = "pysedna.io/ttl-seconds-after-finished"
 
 
 class CompletedJob(NamedTuple):
-    """An entry of the record. `digest` tells two runs under the same name apart."""
+    """An entry in the record of completed Jobs. `digest` distinguishes two runs that have the same name."""
 
     digest: str
     uid: str
@@ -61,7 +61,11 @@ class JobRules(KindRules):
         self._write_record({**self._record(), **completed})
 
     def next_write(self, child: Desired, stored: Object | None) -> Write | None:
-        """Do not create a Job that has completed, and give an existing Job its TTL when that is safe."""
+        """Return the next write for a Job.
+
+        A Job that is recorded as completed is not created again. An existing Job gets its TTL once the deletion of the
+        Job can no longer cause a second run.
+        """
         if stored is None:
             return None if self._recorded(child) else super().next_write(child, None)
         return super().next_write(child, stored) or self._release_ttl(child, stored)
@@ -80,7 +84,7 @@ class JobRules(KindRules):
         self._write_record({key: job for key, job in self._record().items() if key in desired})
 
     def _has_completed(self, child: Desired, job: Object) -> bool:
-        """Whether `job` is the run that `child` asks for, and has completed."""
+        """Return whether `job` is the run that `child` describes, and has completed."""
         if child.read or tracking.relation(job, self._owner.latest) is not Relation.OWN:
             return False
         is_current = not child.owns.update or job.annotations.get(tracking.DIGEST) == child.digest
@@ -97,12 +101,15 @@ class JobRules(KindRules):
         return Write("patch", body, "updated", f"it has finished, so it gets its {_TTL}")
 
     def _run_digest(self, child: Desired) -> str:
-        """Return a digest of the owner's uid and, unless the Job is never updated, of the spec of its pod."""
+        """Return a digest that identifies one run of a Job.
+
+        The digest covers the owner's uid and the Job's pod spec. With ``update=False``, it covers only the uid.
+        """
         pod = (child.manifest.get("spec") or {}).get("template", {}).get("spec") if child.owns.update else None
         return hashlib.sha256(msgspec.json.encode([self._owner.obj.uid, pod], order="sorted")).hexdigest()[:16]
 
     def _recorded(self, child: Desired) -> CompletedJob | None:
-        """Return the entry for `child`, if this very run has completed."""
+        """Return the record's entry for `child`, or None unless the run that `child` describes has completed."""
         completed = self._record().get(str(child.id.key))
         return completed if completed and completed.digest == self._run_digest(child) else None
 
@@ -117,12 +124,12 @@ class JobRules(KindRules):
 
 
 def _has_ended(job: Object, *outcomes: str) -> bool:
-    """Whether `job` has one of these conditions: "Complete" or "Failed"."""
+    """Return whether one of the conditions in `outcomes` ("Complete" or "Failed") is true for `job`."""
     conditions = (job.get("status") or {}).get("conditions") or ()
     return any(condition.get("type") in outcomes and condition.get("status") == "True" for condition in conditions)
 
 
-@lru_cache(maxsize=16)  # a reconcile asks for each of its Jobs
+@lru_cache(maxsize=16)  # a reconcile reads the same record once for each of its Jobs
 def _decode(text: str) -> Mapping[str, CompletedJob]:
     try:
         return msgspec.json.decode(text, type=dict[str, CompletedJob])

@@ -1,4 +1,4 @@
-"""`KindRules`: the places at which a kind of children can differ from the others."""
+"""`KindRules`: the hooks through which a kind of children can change how its objects are handled."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pysedna.controller.loop.watches import Owns
 
 
 class OtherRequests(NamedTuple):
-    """Verbs that the rules of a kind use on other objects than their children, or on a subresource."""
+    """Additional RBAC verbs that the rules of a kind need, on a subresource or on objects that are not children."""
 
     kind: tuple[str, str]
     verbs: Sequence[str]
@@ -24,25 +24,28 @@ class OtherRequests(NamedTuple):
 
 
 class Postponed(Exception):
-    """Raised by `KindRules` if a child has to wait. That is no failure. The message says what the child waits for."""
+    """Raised by `KindRules` if a child has to wait, which is not a failure. The message says what it waits for."""
 
 
 class KindRules:
-    """The rules for an ordinary kind, such as a ConfigMap. A kind that needs more overrides some of the methods.
+    """The rules for an ordinary kind, such as a ConfigMap. A kind with special needs overrides some of the methods.
 
-    An instance lasts for one reconcile. The methods are in the order in which a reconcile calls them.
+    An instance lasts for one reconcile. The methods are listed in the order in which a reconcile calls them.
     """
 
     confidential_field: ClassVar[str] = ""
-    """A top-level map whose values must not be hashed, because a digest would let readers guess them."""
+    """The name of a top-level map whose values must not be hashed, because a digest would let readers guess them."""
     needs_current_view: ClassVar[bool] = False
-    """Whether a manifest may be applied only to the generation that the child had when the function was called.
+    """Whether to apply a manifest only if the child's generation has not changed since the reconcile function started.
 
-    A function may copy fields from the stored child, such as the replicas. If the child changes meanwhile, the manifest
-    would undo that change. For most kinds, that does little harm.
+    A reconcile function may copy fields from the stored child, such as the replicas. If the child changes meanwhile,
+    the manifest would undo that change. For most kinds, that does little harm.
     """
     record_prefix: ClassVar[str] = ""
-    """If the kind keeps a record in an annotation of the owner: its name, without the name of the reconciler."""
+    """The prefix of the owner annotation in which this kind keeps its state (its *record*), or "" if it keeps none.
+
+    The name of the annotation is this prefix followed by the name of the reconciler.
+    """
 
     def __init__(self, client: ChildClient) -> None:
         self._client, self._owner = client, client.owner
@@ -51,12 +54,12 @@ class KindRules:
 
     @staticmethod
     def annotates_owner(owns: Owns) -> bool:
-        """Whether children with these options make the reconciler write an annotation of their owner."""
+        """Return whether children with these options make the reconciler write an annotation of their owner."""
         return False
 
     @staticmethod
     def other_requests(owns: Owns) -> list[OtherRequests]:
-        """Return the further requests that children with these options need in their namespace."""
+        """Return the additional permissions that the reconciler needs in the namespace of such children."""
         return []
 
     # One child
@@ -66,14 +69,14 @@ class KindRules:
         """Change a manifest in place, before its digest is computed."""
 
     def before_stage(self, stored: Sequence[tuple[Desired, Object]]) -> None:
-        """Look at the existing children of this kind in a stage, before any child of the stage is written."""
+        """Inspect the existing children of this kind in a stage, before any child of the stage is written."""
 
     def before_update(self, child: Desired, stored: Object) -> Desired:
-        """Return what to write in place of `child`, which exists and needs a write."""
+        """Return the desired state to write in place of `child`. Called for an existing child that needs a write."""
         return child
 
     def keep_stored_values(self, child: Desired, stored: Object) -> Desired:
-        """Return `child` with the values of `stored` that an update must not touch. This sends no request."""
+        """Return `child` with the values of `stored` that an update must not change. This method sends no request."""
         return child
 
     def next_write(self, child: Desired, stored: Object | None) -> Write | None:
@@ -86,22 +89,22 @@ class KindRules:
         return replacement(stored)
 
     def before_deletion(self, child: Desired, stored: Object) -> None:
-        """Prepare the replacement of `stored`. If this raises, nothing is deleted."""
+        """Prepare for the deletion of `stored`, which is being replaced. If this method raises, nothing is deleted."""
 
     def before_creation(self, child: Desired, creation: Write) -> Write:
         """Return the write to send in place of `creation`."""
         return creation
 
     def needs_follow_up(self, child: Desired, stored: Object) -> bool:
-        """Whether `follow_up` has to be called, even if `stored` itself needs no write."""
+        """Return whether `follow_up` has to be called, even if `stored` itself needs no write."""
         return False
 
     def follow_up(self, child: Desired, stored: Object) -> str:
-        """Write other objects after `stored` is up to date. Return what `stored` still waits for, or ""."""
+        """Write related objects once `stored` is up to date. Return what `stored` still waits for, or ""."""
         return ""
 
     def stand_in(self, child: Desired) -> Object | None:
-        """Return what the function sees of a child that does not exist, and that `next_write` does not create."""
+        """Return the object to show to the reconcile function for a missing child that `next_write` does not create."""
         return child.read
 
     # The record in the owner
@@ -109,15 +112,15 @@ class KindRules:
     def after_apply(self, outcomes: Collection[Outcome], *, is_complete: bool) -> None:
         """Update the record after a call of `Context.apply_children`.
 
-        :param outcomes: those of all desired children of this kind so far
-        :param is_complete: whether no further child is desired
+        :param outcomes: the outcomes of all children of this kind that have been declared so far
+        :param is_complete: whether the reconcile function has declared all desired children
         """
 
     def after_prune(self, outcomes: Collection[Outcome]) -> None:
-        """Update the record when all children of this kind are pruned, except for those of `outcomes`."""
+        """Update the record after pruning. `outcomes` lists the children of this kind that are still desired."""
 
     def after_deletion(self, is_cascade: Callable[[], bool]) -> None:
-        """Clean up what the record names, when the children of a deleted owner have been dealt with.
+        """Clean up the objects that the record lists. Called after the children of a deleted owner were finalized.
 
-        :param is_cascade: returns whether the deletion is proved to cascade. It may send requests
+        :param is_cascade: returns whether the owner's deletion is known to cascade. Calling it may send requests
         """

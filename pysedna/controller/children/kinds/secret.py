@@ -1,14 +1,16 @@
-"""`SecretRules`: handles the values of Secrets, of which no label or annotation may have a digest.
+"""`SecretRules`: handles Secrets without storing a digest of their values in any label or annotation.
 
-Three things set a Secret apart:
+Secrets differ from other kinds in three ways:
 
-1. The server converts stringData to data. We convert it before we apply it, so that we manage the stored keys.
-2. A Secret with ``update=False`` holds generated values, and gets new values if it is deleted. We warn about that. To
-   tell a second creation from the first, even after a restart, an annotation of the owner records the Secret's uid.
-3. An immutable Secret may be stored with other values than its manifest has. Either the author has changed the
-   manifest, and the Secret has to be replaced. Or a webhook has rewritten the values, and a replacement would never
-   end. For other kinds, digests of the last manifest tell these cases apart. For a Secret, we ask the server in a dry
-   run what it would store for the manifest today.
+1. The server converts stringData to data. We do that conversion before the apply, so that we become the field manager
+   of the keys that are stored.
+2. A Secret with ``update=False`` holds generated values. If it is deleted, we create it again with new values, and warn
+   about that. To tell a second creation from the first, even after a restart, an annotation of the owner records the
+   Secret's uid.
+3. The stored values of an immutable Secret may differ from its manifest. If the author has changed the manifest, the
+   Secret has to be replaced. If a webhook has rewritten the values, we must not replace the Secret, because we would
+   replace it again in every reconcile. For other kinds, digests of the last manifest tell these cases apart. For a
+   Secret, we use a dry run to ask the server what it would store for the current manifest.
 """
 
 from __future__ import annotations
@@ -33,7 +35,7 @@ _RECREATED = (
 
 
 class SecretRules(KindRules):
-    """See the description of this module."""
+    """The rules for Secrets, as described in the module docstring."""
 
     confidential_field = "data"
     record_prefix = tracking.SECRETS
@@ -58,7 +60,7 @@ class SecretRules(KindRules):
         data, present = dict(child.manifest["data"]), _data(stored)
         if child.read or not child.owns.update or not stored.get("immutable") or data.items() <= present.items():
             return child
-        # A webhook may also generate a random value. Then two dry runs disagree, and they prove nothing.
+        # A webhook may generate a random value. Send two dry runs: if they disagree on a value, keep the stored value.
         first, second = self._admitted_data(child), self._admitted_data(child)
         for name in data.keys() & present.keys():
             if first.get(name) == present[name] or first.get(name) != second.get(name):
@@ -76,8 +78,8 @@ class SecretRules(KindRules):
         for key, secret in generated.items():
             if secret is None:
                 continue
-            # A Secret from a backup has a new uid too, but it has its old values. The warning comes before the record
-            # is written, so that a crash in between repeats the warning instead of losing it.
+            # A Secret restored from a backup also has a new uid, but it has its old values and needs no warning. Warn
+            # before writing the annotation, so that a crash in between repeats the warning instead of losing it.
             has_new_uid = uids.get(key, secret.uid) != secret.uid
             if has_new_uid and fields.was_created_by(secret.to_dict(), self._owner.engine.name):
                 self._owner.warn("SecretRecreated", _RECREATED.format(ChildId.of(secret)))
@@ -86,7 +88,10 @@ class SecretRules(KindRules):
         self._owner.annotate(annotation, " ".join(kept))
 
     def _admitted_data(self, child: Desired) -> Json:
-        """Return the data that the server would store for `child`. The dry run needs a name that is not taken."""
+        """Return the data that the server would store for `child`, as found by a dry-run creation.
+
+        The dry run uses generateName, because the existing Secret occupies the real name.
+        """
         body = plan.body_of(self._owner.latest, child, None)
         body["metadata"]["generateName"] = body["metadata"].pop("name") + "-"
         return _data(self._client.resource(child.kind).create(body, dry_run=True))

@@ -1,12 +1,18 @@
 """`StatefulSetRules`: changes a StatefulSet without losing its PersistentVolumeClaims or restarting its pods.
 
-1. A larger volume deletes nothing: the claims are enlarged, and the stored template stays. See `claims`.
-2. With ``replace=True``, a change of another immutable field replaces the StatefulSet once it is at rest. The
-   successor inherits the fields that others have set (`succession`), and adopts the pods that fit (`pods`).
-3. A StatefulSet is never created smaller than the ownerless pods that it will adopt, as after a restore. Otherwise its
-   controller would delete the other pods, and with ``whenScaled: Delete`` their claims too.
+1. If the manifest asks for a larger volume, nothing is deleted. We enlarge the existing claims, and leave the stored
+   claim template unchanged. See `claims`.
+2. With ``replace=True``, a change to any other immutable field replaces the StatefulSet, as soon as that is safe. We
+   call the old StatefulSet the *predecessor*, and the new StatefulSet the *successor*. The successor inherits the
+   fields that other clients have set (see `succession`), and adopts the pods that are compatible with its spec. During
+   the replacement, the pods are *held*: they have a label and an owner reference that tie them to our owner (see
+   `pods`).
+3. A new StatefulSet may find ownerless pods to adopt, for example after a restore. We create it with enough replicas
+   for all of these pods. Otherwise its controller would delete the surplus pods, and with ``whenScaled: Delete`` their
+   claims too.
 
-This module sends the requests. All state is in the cluster, and each step can be repeated after a crash.
+This module sends the requests that the other modules of the package plan. All state is in the cluster, and each step
+can be repeated after a crash.
 """
 
 from __future__ import annotations
@@ -48,22 +54,22 @@ from pysedna.controller.loop.caches import get_live
 from pysedna.controller.loop.watches import Owns
 
 STATEFUL_SET = GroupVersionKind("apps/v1", "StatefulSet")
-# Pods and claims are not watched, and not every change of them shows in the status of their StatefulSet. So we poll
-# while we wait for them, less and less often.
+# Pods and claims are not watched, and some changes to them do not show in the status of their StatefulSet. So while we
+# wait for them, we poll at growing intervals.
 _FIRST_POLL, _LONGEST_POLL = 1.0, 30.0  # seconds
 _POD_OF_ANY_SET = "statefulset.kubernetes.io/pod-name"  # a label that the controller gives to each pod
 
 
 class StatefulSetRules(KindRules):
-    """See the description of this package."""
+    """The rules for StatefulSets, as described in the package docstring."""
 
-    needs_current_view = True  # outdated replicas would delete pods, and perhaps their claims
+    needs_current_view = True  # applying an outdated replica count could delete pods, and perhaps their claims
     record_prefix = REPLACING
 
     def __init__(self, client: ChildClient) -> None:
         super().__init__(client)
         self._memory, self._dry_run = client.memory, client.owner.attempt.dry_run
-        self._previewed: dict[ChildId, Json] = {}  # in a dry run, the successors
+        self._previewed: dict[ChildId, Json] = {}  # in a dry run, the successor of each StatefulSet to be replaced
 
     @staticmethod
     def annotates_owner(owns: Owns) -> bool:
@@ -87,7 +93,7 @@ class StatefulSetRules(KindRules):
         claims.normalize_sizes(manifest)
 
     def before_update(self, child: Desired, stored: Object) -> Desired:
-        """Reject a size that is invalid."""
+        """Reject a manifest with an invalid volume size."""
         claims.check_sizes(child)
         return child
 
@@ -96,13 +102,13 @@ class StatefulSetRules(KindRules):
         return claims.with_stored_sizes(child, stored)
 
     def next_write(self, child: Desired, stored: Object | None) -> Write | None:
-        """Before the first update of a StatefulSet that has inherited fields, give those fields up."""
+        """Return the next write. A StatefulSet that has inherited fields first needs the write `succession.disown`."""
         write = super().next_write(child, stored)
         if write is None or stored is None or write.takes or child.read or is_paused(stored):
             return write
         if succession.is_inheriting(stored):
             disown = succession.disown(self._owner.latest, child, stored, self._saved(child.id.key))
-            return replace(disown, last=not self._dry_run)  # a preview includes the next reconcile
+            return replace(disown, last=not self._dry_run)  # a dry run also shows the writes of the next reconcile
         return write
 
     # Replacing and creating
@@ -113,16 +119,19 @@ class StatefulSetRules(KindRules):
         return pods.replacement(stored, manifest)
 
     def before_deletion(self, child: Desired, stored: Object) -> None:
-        """Wait until `stored` is at rest. Then detach its claims, hold its pods, and save its successor."""
+        """Prepare to replace `stored`: detach its claims, save its successor, and hold its pods.
+
+        If it is not yet safe to replace `stored`, the replacement is postponed.
+        """
         self._memory.followed_up.pop(child.id, None)
         old = stored.to_dict()
         new = succession.successor(self._owner.latest, child, old)
         self._client.check_creatable(child.kind, new)
         self._check_no_claim_is_larger(child, stored)
-        if self._dry_run:  # a preview shows what will happen once the StatefulSet is at rest
+        if self._dry_run:  # a dry run does not wait, but shows what will happen once the replacement is safe
             self._previewed[child.id] = new
         else:
-            self._wait_until_at_rest(child, stored, new["spec"])
+            self._wait_until_replaceable(child, stored, new["spec"])
             self._detach_claims(stored)
             self._forget_predecessor(stored)
             revision = ChildId(REVISION.group, REVISION.kind, succession.revision_key(stored.key))
@@ -133,10 +142,12 @@ class StatefulSetRules(KindRules):
             self._client.change(pod, partial(pods.hold, self._owner.latest, stored))
 
     def before_creation(self, child: Desired, creation: Write) -> Write:
-        """Create the saved successor if there is one, and with enough replicas for the pods that it will adopt.
+        """Return the write that creates the StatefulSet, with enough replicas for the pods that it will adopt.
 
-        The function has not seen the StatefulSet, so its manifest may be a guess. The next reconcile applies the
-        manifest again, and scales the StatefulSet down if the function still asks for that.
+        If a replacement has saved a successor, that successor is created instead of the manifest.
+
+        The reconcile function had no stored StatefulSet to read, so values in its manifest may be guesses. The next
+        reconcile applies the manifest again, and scales the StatefulSet down if the function still asks for that.
         """
         claims.check_sizes(child)
         if child.id in self._previewed:
@@ -154,15 +165,17 @@ class StatefulSetRules(KindRules):
         candidates = self._pods(child.id.key, LabelSelector.from_dict(spec["selector"]))
         for pod in candidates if child.owns.replace else ():
             self._client.change(pod, partial(pods.hold_misfit, self._owner.latest, name, spec))
-        # Pods that were orphaned under another selector are not adopted, but they show the size all the same.
+        # Pods that were orphaned under another selector will not be adopted, but they still show how many replicas the
+        # StatefulSet had.
         candidates += self._client.resource(POD).iterate(
             namespace=child.id.key.namespace, label_selector=_POD_OF_ANY_SET, metadata_only=True
         )
         adopted = pods.replicas_to_adopt(name, spec, candidates)
-        # If the user has moved the range of ordinals, more replicas would add pods that are in neither range.
+        # If the user has changed ordinals.start, raising the replicas would add pods that are in neither the old nor
+        # the new range of ordinals.
         if not has_moved and adopted > spec.get("replicas", 1):
             body = body | {"spec": spec | {"replicas": adopted}}
-        if self._dry_run:  # a preview shows the StatefulSet as it will be after the next reconcile
+        if self._dry_run:  # a dry run shows the StatefulSet as it will be after the next reconcile
             return creation if "replicas" in spec else replace(creation, body=body)
         if saved or adopted:
             self._owner.check_alive()
@@ -182,7 +195,7 @@ class StatefulSetRules(KindRules):
         self._owner.update(partial(succession.recording, self._owner.engine.name, key, is_replaced))
 
     def _first_creatable(self, child: Desired, choices: list[Json]) -> Json:
-        """Return the first choice that admission accepts. Its rules may have changed since the deletion."""
+        """Return the first of `choices` that passes admission, whose rules may have changed since the deletion."""
         for body in choices[:-1]:
             try:
                 self._client.check_creatable(child.kind, plan.with_version(body, {"resourceVersion": ""}))
@@ -193,33 +206,36 @@ class StatefulSetRules(KindRules):
         return choices[-1]
 
     def _check_no_claim_is_larger(self, child: Desired, stored: Object) -> None:
-        """A replacement may lower the size of a template only as long as no claim has that size."""
+        """Raise if the replacement would lower the size in a claim template below the size of an existing claim."""
         if ("spec", "volumeClaimTemplates") in changes.unchanged(child, stored):
             return  # any difference to the stored size comes from admission
         for template, stored_template, _, claim in self._claims(child, stored):
             if claim is not None and claims.size(template) < min(claims.size(stored_template), claims.size(claim)):
                 raise claims.shrinkage(claim, template)
 
-    def _wait_until_at_rest(self, child: Desired, stored: Object, new_spec: Json) -> None:
+    def _wait_until_replaceable(self, child: Desired, stored: Object, new_spec: Json) -> None:
         self._correct_status(stored)
         obstacle = succession.obstacle(child, stored, new_spec)
         if not obstacle and (write := succession.retain_claims(self._owner.engine.name, stored)):
             self._client.send(child.kind, child.id, write)
             obstacle = succession.NOT_OBSERVED
         if obstacle:
-            self._release_pods(stored)  # an earlier replacement may still hold them, and this wait can be long
+            self._release_pods(stored)  # an earlier attempt may still hold the pods, and this wait can be long
             self._poll(child)
             raise Postponed(f"it has to be replaced, but {obstacle}")
 
     def _correct_status(self, stored: Object) -> None:
-        """Make the controller write the status again, if the status is that of the predecessor."""
+        """If `stored` has the status of its predecessor, make the StatefulSet controller write the status again."""
         if succession.has_status_of_predecessor(stored) and not self._dry_run:
             patch = {"metadata": plan.preconditions(stored), "status": {"observedGeneration": None}}
-            with suppress(ConflictError, NotFoundError):  # the event of that change causes another reconcile
+            with suppress(ConflictError, NotFoundError):  # the StatefulSet has changed, so another reconcile follows
                 self._client.resource((stored.api_version, stored.kind)).patch(stored.key, patch, subresource="status")
 
     def _detach_claims(self, stored: Object) -> None:
-        """Remove the references through which claims would be deleted. The controller may not have reached them all."""
+        """Remove the owner references that would get the claims deleted together with `stored` or its pods.
+
+        The StatefulSet controller also removes these references, but it may not have processed every claim yet.
+        """
         spec = stored.to_dict()["spec"]
         for name in claims.templates(spec):
             for ordinal, claim in self._claims_of_template(stored, name):
@@ -228,7 +244,11 @@ class StatefulSetRules(KindRules):
                     self._client.change(claim, partial(claims.release, stored, pod))
 
     def _forget_predecessor(self, stored: Object) -> None:
-        """Delete the saved copy, unless `stored` is from an outdated cache and has been deleted since."""
+        """Delete the ControllerRevision that a replacement has saved.
+
+        If `stored` came from a stale cache and has been deleted since, the revision is still needed. In that case, keep
+        the revision and postpone the child.
+        """
         if (revision := get_live(self._client.resource(REVISION), succession.revision_key(stored.key))) is not None:
             live = get_live(self._client.resource((stored.api_version, stored.kind)), stored.key)
             if live is None or live.deletion_timestamp is not None:
@@ -262,7 +282,10 @@ class StatefulSetRules(KindRules):
         return waiting or resizing
 
     def _finish_replacement(self, child: Desired, stored: Object) -> str:
-        """Clean up after a replacement that is complete or was called off. Return the pod that we still wait for."""
+        """Clean up after a completed or cancelled replacement.
+
+        Return a description of a pod that we still wait for, or "" if there is none.
+        """
         self._forget_predecessor(stored)
         self._client.change(stored, partial(succession.restore_policy, child))
         if waiting := self._release_pods(stored):
@@ -271,7 +294,10 @@ class StatefulSetRules(KindRules):
         return self._pod_in_the_way(stored.key, stored.to_dict()["spec"])
 
     def _release_pods(self, stored: Object) -> str:
-        """Release the held pods that `stored` has adopted, delete the misfits, and describe a pod that is left."""
+        """Release the held pods that `stored` has adopted, and delete the held pods that it cannot use.
+
+        Return a description of a pod that is still held, or "" if there is none.
+        """
         spec, waiting = stored.to_dict()["spec"], ""
         for pod in self._pods(stored.key, f"{HELD_FOR}={stored.name}"):
             left = self._client.change(pod, partial(pods.let_go, self._owner.latest, spec))
@@ -282,7 +308,10 @@ class StatefulSetRules(KindRules):
         return waiting
 
     def _pod_in_the_way(self, key: ObjectKey, spec: Json) -> str:
-        """Describe a pod that was orphaned by someone else. We have not held it, so it is not ours to delete."""
+        """Describe an ownerless pod that the StatefulSet cannot use, or return "" if there is none.
+
+        Someone else has orphaned such a pod. We never held it, so we must not delete it.
+        """
         for ordinal in pods.ordinals(spec):
             pod = get_live(self._client.resource(POD), ObjectKey(key.namespace, f"{key.name}-{ordinal}"))
             if pod is not None and pod.controller is None and (obstacle := pods.misfit(pod.to_dict(), spec)):
@@ -290,7 +319,10 @@ class StatefulSetRules(KindRules):
         return ""
 
     def _resize_claims(self, child: Desired, stored: Object) -> tuple[bool, str]:
-        """Resize the claims. Return whether all replicas have the desired size, and what Ready should say if not."""
+        """Resize the claims.
+
+        Return whether the claims of all replicas have the desired size, and a message for the Ready condition if not.
+        """
         is_done, is_ready, waiting = True, readiness(stored).ready, ""
         found = [] if child.read else [*self._claims(child, stored)]
         for desired in claims.templates(child.manifest.get("spec", {})).values():
@@ -298,7 +330,7 @@ class StatefulSetRules(KindRules):
             claims.check_not_shrunk(self._owner.latest, desired, in_use)
         for template, stored_template, is_in_use, claim in found:
             if not is_in_use:
-                continue  # only its name suggests that the claim is ours. It grows when a replica uses it
+                continue  # only its name suggests that this claim is ours, so resize it only once a replica uses it
             if claim is None or claim.deletion_timestamp is not None:
                 is_done &= claims.size(template) <= claims.size(stored_template)
                 continue
@@ -322,15 +354,15 @@ class StatefulSetRules(KindRules):
                 f"{CLAIM.kind} {claim.key} cannot grow to {claims.storage(template)}: {error}"
             ) from error
 
-    # Replacements that get no successor
+    # Cleaning up interrupted replacements whose successor will never be created
 
     def after_prune(self, outcomes: Collection[Outcome]) -> None:
-        """Prune the held pods of the StatefulSets that are no longer desired, if those would have been pruned."""
+        """Delete the held pods of each StatefulSet that is no longer desired and would itself have been pruned."""
         for key in sorted(self._recorded() - {outcome.id.key for outcome in outcomes}):
             self._abandon(key, [Retention.PRUNE], "its StatefulSet is no longer desired")
 
     def after_deletion(self, is_cascade: Callable[[], bool]) -> None:
-        """Delete the held pods in other namespaces, of which the garbage collector does not know."""
+        """Delete the held pods outside the owner's namespace, which the garbage collector will not delete."""
         for key in sorted(self._recorded()):
             if self._owner.latest.can_be_referenced(key.namespace):
                 continue
@@ -341,7 +373,10 @@ class StatefulSetRules(KindRules):
                 self._owner.warn("ChildrenKept", f"{message} if they are no longer needed")
 
     def _abandon(self, key: ObjectKey, deletable: Collection[Retention], cause: str) -> None:
-        """Delete what a replacement has left, if the retention of the StatefulSet is among `deletable`."""
+        """Delete the held pods and the ControllerRevision of an interrupted replacement.
+
+        Nothing is deleted unless the `Retention` of the StatefulSet is in `deletable`.
+        """
         kinds = self._owner.engine.kinds
         if (
             STATEFUL_SET not in kinds
@@ -351,13 +386,13 @@ class StatefulSetRules(KindRules):
             return
         stored = get_live(self._client.resource(STATEFUL_SET), key)
         if stored is not None and stored.deletion_timestamp is None:
-            return  # pruning has spared it, so its pods stay too
+            return  # the StatefulSet was not pruned, so its pods stay too
         saved = self._saved(key)
         annotations = saved.predecessor["metadata"]["annotations"] if saved else {}
         child = ChildId(STATEFUL_SET.group, STATEFUL_SET.kind, key)
         if retention(child, kinds[STATEFUL_SET].owns, annotations) not in deletable:
             return
-        # The author of the owner can edit the record, so the record alone does not prove that the pods are ours.
+        # Anyone who can edit the owner can edit its annotation, so the annotation does not prove that we own a pod.
         held = self._pods(key, f"{HELD_FOR}={key.name}")
         for pod in (pod for pod in held if saved or self._owner.latest.is_referenced_by(pod)):
             self._client.change(pod, partial(pods.abandon, cause))
@@ -368,7 +403,7 @@ class StatefulSetRules(KindRules):
     # Reading
 
     def _claims(self, child: Desired, stored: Object) -> Iterator[tuple[Json, Json, bool, Object | None]]:
-        """For each claim, yield its desired and its stored template, whether a replica uses it, and the claim."""
+        """Yield (desired template, stored template, whether a replica uses the claim, claim) for each claim."""
         spec = stored.to_dict()["spec"]
         stored_templates = claims.templates(spec)
         for name, template in claims.templates(child.manifest.get("spec", {})).items():
@@ -377,7 +412,7 @@ class StatefulSetRules(KindRules):
                     yield template, stored_templates[name], ordinal in pods.ordinals(spec), claim
 
     def _claims_of_template(self, stored: Object, name: str) -> Iterator[tuple[int, Object | None]]:
-        """Yield the ordinal and the claim of each replica, and of the removed replicas whose claims are left."""
+        """Yield the ordinal and the claim of each replica, followed by the claims that a scale-down has left behind."""
         ordinals = pods.ordinals(stored.to_dict()["spec"])
         for ordinal in count(ordinals.start):
             claim = get_live(
@@ -398,7 +433,8 @@ class StatefulSetRules(KindRules):
 
 def _state(child: Desired, stored: Object) -> str:
     """Return a value that changes whenever the pods and claims have to be checked again."""
-    # If the stored template has an outdated size, each new claim has that size too. A claim may be created again
-    # without any change of the spec, but the status shows that its pod was restarted.
+    # If the stored template has an outdated size, each new claim starts at that size and has to be enlarged. A claim
+    # may be recreated without any change to the spec, but the restart of its pod changes the StatefulSet's status. So
+    # in that case, include the resourceVersion.
     is_outdated = claims.with_stored_sizes(child, stored) is not child
     return f"{stored.uid} {stored.generation} {child.digest} {stored.resource_version if is_outdated else ''}"

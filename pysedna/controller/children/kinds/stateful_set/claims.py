@@ -1,8 +1,8 @@
-"""How the PersistentVolumeClaims of a StatefulSet follow the sizes in its manifest. Pure.
+"""Pure functions that plan how to resize the PersistentVolumeClaims of a StatefulSet to the sizes in its manifest.
 
-The claim templates of a StatefulSet are immutable, but a claim can grow. So we leave the size in the stored template as
-it is, and enlarge each claim. The claim of a replica that is added later starts at the stored size, and is enlarged
-once it is bound.
+The claim templates of a StatefulSet are immutable, but a claim can grow. So we leave the size in the stored template
+unchanged, and enlarge each claim. If a replica is added later, its claim starts at the size in the stored template, and
+we enlarge the claim once it is bound.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ def templates(spec: JsonView) -> dict[str, Json]:
 
 
 def normalize_sizes(manifest: Json) -> None:
-    """Write each size as the server stores it, so that 1.5Gi and the stored 1536Mi have the same digest."""
+    """Convert each size to the form that the server stores, so that 1.5Gi and 1536Mi have the same digest."""
     for template in templates(manifest.get("spec", {})).values():
         if (count := math.ceil(size(template))) > 0:
             base, suffixes = (1024, "Ki Mi Gi Ti Pi Ei") if storage(template).endswith("i") else (1000, "k M G T P E")
@@ -51,9 +51,10 @@ def check_sizes(child: Desired) -> None:
 
 
 def with_stored_sizes(child: Desired, stored: Object) -> Desired:
-    """Return `child` with the sizes that the claim templates of `stored` have, so that the server accepts it.
+    """Return `child` with the sizes of the claim templates in `stored`, so that the server accepts the update.
 
-    A smaller size is left as it is. The server rejects that change, unless admission had raised the stored size.
+    If the manifest has a smaller size than the stored template, the manifest's size is kept. The update is then
+    rejected, unless the stored size is larger only because admission had raised it.
     """
     spec, present = child.manifest.get("spec", {}), templates(stored["spec"])
 
@@ -72,9 +73,11 @@ def with_stored_sizes(child: Desired, stored: Object) -> Desired:
 
 
 def check_not_shrunk(owner: Owner, template: JsonView, claims: Sequence[Object]) -> None:
-    """Raise TemporaryError if all these claims have grown beyond `template` for an earlier manifest of `owner`.
+    """Raise TemporaryError if the manifest tries to shrink claims that we have enlarged.
 
-    A claim that is larger for any other reason is no error. Neither is taking back a size that some claim has not got.
+    That is the case if we enlarged all `claims` beyond the size of `template` for an earlier manifest of `owner`. It is
+    not an error if a claim is larger for any other reason. The user may also lower the size again while some claim has
+    not yet reached the lower size.
     """
     if claims and all(
         _requested(owner, each) > size(template) and not _lacks_capacity(each, template) for each in claims
@@ -83,13 +86,15 @@ def check_not_shrunk(owner: Owner, template: JsonView, claims: Sequence[Object])
 
 
 def shrinkage(claim: Object, template: JsonView) -> TemporaryError:
-    """Return the error for a manifest that asks for less than `claim` has."""
+    """Return the error for a manifest that asks for a smaller size than `claim` has."""
     change = f"from {storage(claim)} to {storage(template)}"
     return TemporaryError(f"{CLAIM.kind} {claim.key} cannot shrink {change}: undo the change")
 
 
 def resize(owner: Owner, template: JsonView, claim: Object) -> Write | None:
-    """Return the write that makes `claim` request the size of `template`; None if none is needed or possible yet.
+    """Return the write that makes `claim` request the size of `template`.
+
+    Return None if the claim needs no resize, or cannot be resized yet.
 
     :raises TemporaryError: the claim is paused
     """
@@ -100,14 +105,14 @@ def resize(owner: Owner, template: JsonView, claim: Object) -> Write | None:
     if is_paused(claim):
         raise TemporaryError(f"{CLAIM.kind} {claim.key} cannot grow, because it is paused")
     if claim.get("status", {}).get("phase") != "Bound":
-        return None  # the server rejects a resize until then
+        return None  # the server rejects a resize until the claim is bound
     metadata = {"annotations": {REQUESTED_SIZE: f"{storage(template)} {owner.obj.uid}"}, **preconditions(claim)}
     body = {"metadata": metadata, "spec": {"resources": {"requests": {"storage": storage(template)}}}}
     return Write("patch", body, "resized", f"its template asks for {storage(template)}")
 
 
 def pending_resize(claim: Object, template: JsonView) -> str:
-    """Return what a claim that has requested the size of `template` waits for; "" if the claim has that size.
+    """Describe what the resize of `claim` is waiting for, or return "" if the claim has the size of `template`.
 
     :raises TemporaryError: the storage driver reports that the resize has failed
     """

@@ -1,8 +1,10 @@
-"""What happens to the pods of a StatefulSet that is created again. Pure.
+"""Pure functions that decide what happens to the pods of a StatefulSet that is replaced.
 
-The operator may be killed between the deletion and the creation, and the owner may be edited or deleted meanwhile. So
-we first *hold* each pod: it gets a label by which we find it again, and a reference to the owner, with which it is
-deleted. Once there is a StatefulSet again, each pod is either adopted and released, or deleted.
+The operator may be killed between deleting the StatefulSet and creating it again, and the owner may be edited or
+deleted meanwhile. So we first *hold* each pod. A held pod has a label by which we can find it again, and an owner
+reference that gets it deleted together with our owner. Once the new StatefulSet exists, we delete each pod that the
+StatefulSet cannot use. We *release* the other pods after the StatefulSet has adopted them, by removing the label and
+the reference.
 """
 
 from __future__ import annotations
@@ -20,7 +22,7 @@ from pysedna.controller.helpers.ownership import owner_reference
 
 
 def replacement(stored: Object, manifest: Json) -> Replacement:
-    """Return what happens to the pods and claims if the StatefulSet `stored` is replaced by `manifest`."""
+    """Return what happens to the pods and PersistentVolumeClaims if `stored` is replaced by `manifest`."""
     old = stored.to_dict()["spec"]
     pod_spec = {
         "subdomain": old.get("serviceName"),
@@ -45,8 +47,9 @@ def replacement(stored: Object, manifest: Json) -> Replacement:
 def misfit(pod: Json, spec: Json) -> str:
     """Return why a StatefulSet with this spec cannot use a pod of its predecessor; "" if it can.
 
-    The StatefulSet controller repairs none of these: it fails to create a pod of the same name, leaves the pod under
-    its old DNS name, or fails to add the volume.
+    The StatefulSet controller cannot repair any of these mismatches. With a changed selector, it fails to create a pod
+    of the same name. With a changed serviceName, it leaves the pod under its old DNS name. With a new claim template,
+    it fails to add the volume to the pod.
     """
     if not LabelSelector.from_dict(spec.get("selector") or {}).matches(pod["metadata"].get("labels") or {}):
         return "the selector has changed"
@@ -68,7 +71,7 @@ def ordinals(spec: Json) -> range:
 
 
 def replicas_to_adopt(name: str, spec: Json, pods: Iterable[Object]) -> int:
-    """Return the replicas that a new StatefulSet needs in order to keep all its ownerless pods among `pods`."""
+    """Return how many replicas a new StatefulSet needs in order to keep all its ownerless pods among `pods`."""
     found = [0]
     for pod in pods:
         if _is_adoptable(name, pod):
@@ -77,7 +80,7 @@ def replicas_to_adopt(name: str, spec: Json, pods: Iterable[Object]) -> int:
 
 
 def hold(owner: Owner, stateful_set: Object, pod: Object) -> Write | None:
-    """Return the write that ties a pod to `owner` while its StatefulSet is replaced; None for another set's pod."""
+    """Return the write that holds a pod while `stateful_set` is replaced, or None if that set does not control it."""
     if pod.controller is None or pod.controller.uid != stateful_set.uid:
         return None
     return _hold(owner, stateful_set.name, pod)
@@ -90,7 +93,7 @@ def hold_misfit(owner: Owner, name: str, spec: Json, pod: Object) -> Write | Non
 
 
 def let_go(owner: Owner, spec: Json, pod: Object) -> Write | None:
-    """Return the deletion of a held pod that does not fit the `spec` of its StatefulSet, or else its release."""
+    """Return the write that deletes a held pod if it is incompatible with `spec`, or that releases it once adopted."""
     if pod.deletion_timestamp is not None:
         return None
     if obstacle := misfit(pod.to_dict(), spec):
@@ -100,7 +103,7 @@ def let_go(owner: Owner, spec: Json, pod: Object) -> Write | None:
 
 
 def abandon(cause: str, pod: Object) -> Write | None:
-    """Return the deletion of a held pod whose StatefulSet gets no successor."""
+    """Return the write that deletes a held pod whose StatefulSet will not be created again."""
     return None if pod.deletion_timestamp is not None or is_paused(pod) else deletion(pod, cause)
 
 
@@ -116,6 +119,6 @@ def _hold(owner: Owner, name: str, pod: Object) -> Write:
 
 
 def _is_adoptable(name: str, pod: Object) -> bool:
-    """Whether a StatefulSet of this name adopts `pod`, provided that its selector matches."""
+    """Return whether a StatefulSet of this name would adopt `pod`, provided that its selector matches."""
     prefix, _, ordinal = pod.name.rpartition("-")
     return prefix == name and ordinal.isdecimal() and pod.controller is None and not pod.deletion_timestamp

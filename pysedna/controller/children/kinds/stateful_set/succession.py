@@ -1,22 +1,26 @@
-"""When a StatefulSet may be replaced, and what its successor inherits. Pure.
+"""Pure functions that decide when a StatefulSet may be replaced, and what its successor inherits.
 
-A replacement deletes the StatefulSet with the policy Orphan, and creates it again. That is safe only at rest:
+A replacement deletes the old StatefulSet (the *predecessor*) with the policy Orphan, and creates a new StatefulSet (the
+*successor*). That is safe only if all of these conditions hold:
 
-- Its controller has observed the latest spec. A controller that is still at work may give a pod or a claim a reference
-  to the StatefulSet after the garbage collector has orphaned the others, and that object would then be deleted.
-- No rollout is held by a partition. The successor knows only one revision, so a pod below the partition would come back
-  with the new template.
+- The StatefulSet controller has observed the latest spec. While that controller is still working, it may add an owner
+  reference to a pod or a PersistentVolumeClaim after the garbage collector has orphaned the other objects. That pod or
+  claim would then be deleted.
+- No partition is holding back a rollout. The successor knows only one revision, so a pod below the partition would be
+  recreated with the new template.
 - The retention policy does not delete claims with the StatefulSet. If it does, we set ``whenDeleted: Retain`` first,
-  and wait until the controller has observed that too.
+  and wait until the controller has observed that change too.
 
-The successor gets what an update would have kept: the fields that others have set, such as the annotation of ``kubectl
-rollout restart``. It is computed before the deletion, because afterwards the function sees no StatefulSet, and would
-have to guess every field that it copies from the child. Until the successor exists, a ControllerRevision holds it,
-together with the predecessor. An annotation of the owner would not do, because the owner's author could then put any
-field into the pods.
+The successor inherits everything that an update would have kept: the fields that other clients have set, such as the
+annotation of ``kubectl rollout restart``. We compute the successor before the deletion. After the deletion, the
+reconcile function sees no StatefulSet, and would have to guess every field that it normally copies from the child.
 
-An annotation of the owner does *name* each StatefulSet whose replacement has begun. Without that record, a revision is
-left over from another owner, and is ignored. The record also leads to the held pods if no successor is desired.
+Until the successor is created, we save it in a ControllerRevision, together with the predecessor. Saving it in an
+annotation of the owner would be unsafe, because anyone who can edit the owner could then put any field into the pods.
+
+An annotation of the owner, the *record*, lists only the names of the StatefulSets whose replacement has begun. If the
+record does not list a StatefulSet, its ControllerRevision is left over from another owner, and we ignore it. The record
+also lets us find the held pods (see `pods`) if the StatefulSet is no longer desired.
 """
 
 from __future__ import annotations
@@ -42,18 +46,18 @@ REVISION = GroupVersionKind("apps/v1", "ControllerRevision")
 NOT_OBSERVED = "its controller has not seen its latest spec yet"
 
 _POLICY = "persistentVolumeClaimRetentionPolicy"
-# The field manager for our changes of the retention policy. If the user undoes the change of the immutable field, these
-# changes then count as drift, and the manifest's policy is restored.
+# The field manager for our changes to the retention policy. It differs from the reconciler's field manager so that
+# these changes count as drift. If the user reverts the immutable field, drift repair restores the manifest's policy.
 _MANAGER = "pysedna-replacement"
 _NAME = re.compile(r"[a-z0-9][a-z0-9.-]*")
-_INHERITING = "inheriting"  # in place of the digest, while we still manage fields that the manifest does not have
+_INHERITING = "inheriting"  # stored as the digest while we still manage inherited fields that the manifest lacks
 
 
 class Saved(NamedTuple):
     """The content of the ControllerRevision.
 
-    :param desired_spec: the part of the successor's spec that is ours
-    :param owner_digest: of the owner's spec from which the successor was computed
+    :param desired_spec: the part of the successor's spec that comes from our manifest
+    :param owner_digest: a digest of the owner's spec at the time when the successor was computed
     """
 
     predecessor: Json
@@ -82,7 +86,7 @@ def recording(reconciler: str, key: ObjectKey, is_replaced: bool, owner: Object)
 
 
 def obstacle(child: Desired, stored: Object, new_spec: Json) -> str:
-    """Return why `stored` is not at rest, so that no StatefulSet with `new_spec` may replace it yet; "" if it is."""
+    """Return why it is not yet safe to replace `stored` by a StatefulSet with `new_spec`, or "" if it is safe."""
     status = stored.get("status", {})
     if status.get("observedGeneration") != stored.generation:
         return NOT_OBSERVED
@@ -96,18 +100,20 @@ def obstacle(child: Desired, stored: Object, new_spec: Json) -> str:
 
 
 def has_status_of_predecessor(stored: Object) -> bool:
-    """Whether `stored` claims to have observed a generation that it has not reached.
+    """Return whether the observedGeneration of `stored` is higher than its generation.
 
-    A slow controller retries its last write for the predecessor by name, so the write can land on the successor. The
-    controller never lowers observedGeneration by itself, so the successor would neither be ready nor at rest.
+    A slow StatefulSet controller may retry its last status write for the predecessor. That write addresses the object
+    by name, so it can land on the successor. The controller never lowers observedGeneration by itself, so the successor
+    would never count as ready, or as safe to replace.
     """
     return bool(stored.get("status", {}).get("observedGeneration", 0) > stored.generation)
 
 
 def retain_claims(manager: str, stored: Object) -> Write | None:
-    """Return the write that suspends ``whenDeleted: Delete``; None if `stored` does not have that policy.
+    """Return the write that changes ``whenDeleted: Delete`` to Retain, or None if `stored` does not have that policy.
 
-    If someone other than `manager` has set the policy, no manifest can bring it back, so an annotation remembers it.
+    If a client other than `manager` has set the policy, applying our manifest will not restore it later. In that case,
+    the write also saves the policy in an annotation.
     """
     if stored["spec"].get(_POLICY, {}).get("whenDeleted") != "Delete":
         return None
@@ -130,21 +136,22 @@ def revision_key(stateful_set: ObjectKey) -> ObjectKey:
 
 
 def saving(owner: Owner, child: Desired, stored: Object, new: Json) -> Write:
-    """Return the creation of the ControllerRevision that holds `stored` and its successor `new`."""
+    """Return the write that creates the ControllerRevision that holds `stored` and its successor `new`."""
     key = revision_key(stored.key)
     metadata: Json = {"name": key.name, "namespace": key.namespace, "resourceVersion": ""}
     if owner.can_be_referenced(key.namespace):
         metadata["ownerReferences"] = [owner_reference(owner.obj, block_owner_deletion=False)]
     saved = Saved(stored.to_dict() | {"status": None}, new, child.manifest["spec"], _digest(owner))
-    # The data is immutable, and the server compares its bytes. It encodes JSON anew for every patch, so with any nested
-    # JSON even the garbage collector's patch of the metadata could be rejected.
+    # The data of a ControllerRevision is immutable, and the server checks that by comparing bytes. The server also
+    # re-encodes the JSON for every patch. With nested JSON, even the garbage collector's patch of the metadata could
+    # therefore be rejected. So store the content as one base64 string.
     data = {"saved": base64.b64encode(msgspec.json.encode(saved)).decode()}
     body = {"metadata": metadata, "revision": stored.generation, "data": data}
     return Write("create", body, "created", "its StatefulSet is about to be replaced")
 
 
 def saved_in(revision: Object | None, owner: Owner) -> Saved | None:
-    """Return what `saving` has stored, unless that is damaged, or was for the child of another owner."""
+    """Return the content that `saving` stored in `revision`, or None if it is damaged or belongs to another owner."""
     if revision is None:
         return None
     try:
@@ -157,25 +164,28 @@ def saved_in(revision: Object | None, owner: Owner) -> Saved | None:
 
 
 def choices(owner: Owner, body: Json, saved: Saved) -> list[Json]:
-    """Return what may be created in place of a deleted StatefulSet, the best choice first.
+    """Return the bodies from which a deleted StatefulSet may be created again, the best choice first.
 
-    That is the saved successor. The manifest `body` of this reconcile may differ from it because the function had to
-    guess, and is applied afterwards. But the user may also have changed the manifest since the deletion. Then the
-    predecessor comes back, so that the outdated successor neither restarts pods nor deletes claims.
+    The best choice is normally the saved successor. The manifest `body` of this reconcile may differ from the successor
+    because the reconcile function had to guess some values, so `body` is applied afterwards.
+
+    However, the user may have changed the manifest since the deletion. The saved successor is then outdated, and could
+    restart pods or delete claims. In that case, the best choice is to restore the predecessor.
     """
     old, new = saved.predecessor, saved.successor
     was, would = (replacement(Object.from_dict(old), each).outcome for each in (new, body))
     is_edited = _digest(owner) != saved.owner_digest and _parts(body) != _parts(new)
-    is_undone = (was, would) == ("pods replaced", "pods adopted")  # as by a rollback of the operator
+    is_undone = (was, would) == ("pods replaced", "pods adopted")  # for example after a rollback of the operator
     return [*(_with_identity_of(body, each) for each in ([old] if is_edited or is_undone else [new, old])), body]
 
 
 def retaining_claims(body: Json, desired_spec: Json) -> Json:
-    """Return the body of a creation with ``whenDeleted: Retain`` in place of Delete, or else `body` itself.
+    """Return `body` with ``whenDeleted: Delete`` changed to Retain. With any other policy, return `body` itself.
 
-    If the owner is deleted with ``--cascade=orphan`` just before the creation, the garbage collector deletes the new
-    StatefulSet. With Delete, that would delete the existing claims too. The policy comes back as after `retain_claims`,
-    once `disown` has found that the owner still exists.
+    If the owner is deleted with ``--cascade=orphan`` just before we create the StatefulSet, the garbage collector
+    deletes the new StatefulSet. With the policy Delete, that would delete the existing claims too. The write of
+    `disown` later checks that the owner still exists. The policy is then restored, in the same way as after
+    `retain_claims`.
     """
     if (policy := body["spec"].get(_POLICY, {})).get("whenDeleted") != "Delete":
         return body
@@ -202,21 +212,23 @@ def successor(owner: Owner, child: Desired, predecessor: Json) -> Json:
 
 
 def inheriting(creation: Write, body: Json) -> Write:
-    """Return the creation of `body`, which has more than the manifest. `disown` has to follow."""
+    """Return the write that creates `body`, which has fields that the manifest lacks. `disown` has to follow."""
     annotations = body["metadata"]["annotations"] | {tracking.DIGEST: _INHERITING}
     return replace(creation, body=body | {"metadata": body["metadata"] | {"annotations": annotations}}, last=False)
 
 
 def is_inheriting(stored: Object) -> bool:
-    """Whether `stored` was created by `inheriting`, and `disown` has not followed yet."""
+    """Return whether `stored` was created by `inheriting`, and the write of `disown` has not been sent yet."""
     return bool(stored.annotations.get(tracking.DIGEST) == _INHERITING)
 
 
 def disown(owner: Owner, child: Desired, stored: Object, saved: Saved | None) -> Write:
-    """Return the write that gives up the inherited fields of a new StatefulSet, or our next apply would remove them.
+    """Return the write that gives up our ownership of the fields that a new StatefulSet has inherited.
 
-    The write also clears the digest, so that the *next* reconcile applies its manifest. This reconcile must not: its
-    function has not seen the StatefulSet, and may have guessed the replicas.
+    If we kept managing these fields, our next apply would remove them.
+
+    The write also clears the digest, so that the *next* reconcile applies its manifest. The current reconcile must not
+    apply the manifest, because the reconcile function has not seen the StatefulSet and may have guessed the replicas.
     """
     manifest, present, entries = plan.body_of(owner, child, stored), stored.to_dict(), None
     if saved is not None and _parts(present) == _parts(saved.successor):
@@ -235,7 +247,7 @@ def _parts(stateful_set: Json) -> str:
 
 
 def _digest(owner: Owner) -> str:
-    """Return a digest of the owner without its metadata and status. A Secret's values must not be hashed."""
+    """Return a digest of the owner without its metadata and status. If the owner is a Secret, no value is hashed."""
     content = None if owner.obj.kind == "Secret" else content_of(owner.obj)
     return hashlib.sha256(msgspec.json.encode(content, order="sorted")).hexdigest()[:16]
 
@@ -249,7 +261,7 @@ def _with_identity_of(body: Json, saved: Json) -> Json:
 
 
 def _when_deleted(desired_spec: Json, stored: Json) -> str:
-    """Return the policy of the manifest, or else the policy that `retain_claims` has suspended."""
+    """Return the whenDeleted policy of the manifest, or else the policy that `retain_claims` saved in an annotation."""
     return str(
         desired_spec.get(_POLICY, {}).get("whenDeleted", stored["metadata"]["annotations"][tracking.WHEN_DELETED])
     )
