@@ -1,4 +1,4 @@
-"""Kubernetes clients, and caches of objects that follow an API server.
+"""Kubernetes clients, and object caches that stay in sync with an API server.
 
 A `SharedInformer` (usually from a `SharedInformerFactory`) lists and watches one kind, keeps an indexed cache of its
 objects and notifies handlers of changes. Errors are in `informers.errors`, test helpers in `informers.testing`.

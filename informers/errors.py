@@ -18,7 +18,7 @@ InformersError
 │   │   ├── InvalidError                 422
 │   │   ├── TooManyRequestsError         429
 │   │   ├── InternalError                500
-│   │   ├── ServiceUnavailableError      503, or a 404 that discovery does not confirm
+│   │   ├── ServiceUnavailableError      503, or a 404 that does not prove that the object or kind is missing
 │   │   └── ServerTimeoutError           500 or 504 (reasons ServerTimeout and Timeout)
 │   ├── TransportError                   no complete response was received
 │   │   ├── ConnectionRefused
@@ -36,15 +36,16 @@ InformersError
 ├── CommandError                         a command in a container failed
 ├── ClientClosed                         the client was closed
 ├── SyncError                            a cache did not sync; the message says why
-│   └── SyncTimeout                      within the timeout (also Timeout)
+│   └── SyncTimeout                      (also Timeout) a cache did not sync within the timeout
 ├── InformerStopped                      the informer was stopped before or during the call
-│   └── InformerInherited                (also RuntimeError) it runs in the process from which this one was forked
+│   └── InformerInherited                (also RuntimeError) the informer was started in the parent of a forked process
 ├── UnknownIndex                         (also KeyError) no index has this name
 ├── FIFOClosed                           the queue is closed and empty
 └── Timeout                              (also TimeoutError) a wait timed out
 
-`retriable` says whether the same call may succeed later without any other change. `maybe_applied` says whether a write
-may have taken effect although it failed; it is False for reads, and when the server's response rules it out.
+Every `RequestError` has two flags. `retriable` says whether the same call may succeed later without any other change.
+`maybe_applied` says whether a write may have taken effect although the request failed. `maybe_applied` is False for
+reads, and when the server's response shows that the write was not applied.
 """
 
 from __future__ import annotations
@@ -105,7 +106,7 @@ class InformersError(Exception):
 
 
 class RequestError(InformersError):
-    """The base class of the errors that a request can end with. Catch it to read `retriable` and `maybe_applied`."""
+    """Base class of the errors that a failed request raises. Catch it to read `retriable` and `maybe_applied`."""
 
     def __init__(
         self,
@@ -137,7 +138,7 @@ class RequestError(InformersError):
 
 
 def _restore(cls: type[RequestError], args: tuple[Any, ...], state: dict[str, Any]) -> RequestError:
-    """Rebuild a pickled error without running its constructor (constructors differ, their state does not)."""
+    """Rebuild a pickled error from its attributes, bypassing `__init__`, whose signature differs between subclasses."""
     error = cls.__new__(cls, *args)
     error.args = args
     error.__dict__.update(state)
@@ -147,10 +148,12 @@ def _restore(cls: type[RequestError], args: tuple[Any, ...], state: dict[str, An
 class ApiError(RequestError):
     """The API server returned an error. Also raised for the ERROR events of a watch.
 
-    `status` is the HTTP status code, `reason` the machine-readable reason of the `Status` body, and `details` its
-    details as plain data. `retry_after` is the number of seconds that the server asks the client to wait (from the
-    body, else from the Retry-After header), or None. `continue_token` is the new token that the server sends when it
-    rejects an expired one; it continues the list, though inconsistently.
+    `status` is the HTTP status code, `reason` is the machine-readable reason in the `Status` body, and `details` holds
+    the details of that body as plain data. `retry_after` is the number of seconds that the server asks the client to
+    wait (taken from the body, or else from the Retry-After header), or None.
+
+    When the server rejects an expired continue token, it sends a new token, which is stored in `continue_token`. The
+    new token continues the list, but the remaining pages are not consistent with the earlier pages.
     """
 
     default_status: ClassVar[int] = 500
@@ -180,7 +183,8 @@ class ApiError(RequestError):
 
     @property
     def retriable(self) -> bool:
-        too_large = "request is too large" in self.message or "larger than max" in self.message  # etcd's, with code 500
+        # etcd rejects an oversized object with one of these messages and code 500. A retry would fail again.
+        too_large = "request is too large" in self.message or "larger than max" in self.message
         return self.status == 429 or (self.status >= 500 and not too_large)
 
     def __str__(self) -> str:
@@ -200,10 +204,11 @@ class ApiError(RequestError):
         retry_after: float | None = None,
         maybe_applied: bool = False,
     ) -> ApiError:
-        """Return the matching subclass for a `Status` body, by its reason or else by its code.
+        """Return the error for a `Status` body. The subclass is chosen by the reason, or else by the status code.
 
-        Missing members and members of the wrong type are ignored. A 404 without a reason becomes a plain `ApiError`,
-        because only an API server can say that an object does not exist.
+        Fields that are missing or have the wrong type are ignored. A 404 without a reason becomes a plain `ApiError`
+        instead of a `NotFoundError`: such a response comes from a load balancer, and does not prove that the object
+        is missing.
         """
         code = status.get("code")
         code = code if isinstance(code, int) and code >= 400 else http_status
@@ -229,7 +234,7 @@ class ApiError(RequestError):
         return error
 
     def to_status(self) -> dict[str, Any]:
-        """Return the `Status` body that a server sends for this error, as new plain data."""
+        """Return the `Status` body that a server would send for this error, as a new dict."""
         details = dict(self.details)
         if self.retry_after is not None and "retryAfterSeconds" not in details:
             details["retryAfterSeconds"] = max(0, round(self.retry_after))
@@ -256,7 +261,7 @@ class ApiError(RequestError):
         return [dict(cause) for cause in causes if isinstance(cause, Mapping)] if isinstance(causes, list) else []
 
     def has_cause(self, reason: str) -> bool:
-        """Whether the details list this cause, for example ``ResourceVersionTooLarge``."""
+        """Return whether the details list a cause with this reason, for example ``ResourceVersionTooLarge``."""
         return any(cause.get("reason") == reason for cause in self.causes)
 
 
@@ -281,7 +286,8 @@ class NotFoundError(ApiError):
 class KindNotFoundError(ApiError):
     """The server does not serve this kind, version or subresource, according to its discovery documents.
 
-    It is not a `NotFoundError`, because the objects may still exist, for example in another version.
+    This error is not a subclass of `NotFoundError`, because the objects may still exist, for example in another API
+    version.
     """
 
     default_status, default_reason = 404, "KindNotFound"
@@ -302,7 +308,7 @@ class ConflictError(ApiError):
 
 
 class AlreadyExistsError(ApiError):
-    """An object with this name exists."""
+    """An object with this name already exists."""
 
     default_status, default_reason = 409, "AlreadyExists"
 
@@ -336,7 +342,7 @@ class InternalError(ApiError):
 
 
 class ServiceUnavailableError(ApiError):
-    """No API server is available: the server says so itself, or a load balancer or proxy answered instead of it."""
+    """No API server is available. Either the API server reported this, or a load balancer or proxy answered for it."""
 
     default_status, default_reason = 503, "ServiceUnavailable"
 
@@ -367,7 +373,8 @@ _BY_REASON: Mapping[str, type[ApiError]] = {
     "Timeout": ServerTimeoutError,
 }
 
-# For bodies without a reason. A 404 without a reason comes from a load balancer, not from an API server.
+# Used for bodies without a known reason. 404 is left out on purpose: a 404 without a reason comes from a load
+# balancer, not from an API server.
 _BY_STATUS: Mapping[int, type[ApiError]] = {
     400: BadRequestError,
     401: UnauthorizedError,
@@ -423,8 +430,10 @@ class TransportError(RequestError):
 
 
 class ConnectionRefused(TransportError):
-    """The connection was refused: nothing listens at the address, the host is unreachable, or a load balancer closed
-    the connection because it has no server behind it.
+    """The connection was refused.
+
+    Either nothing listens at the address, or the host is unreachable, or a load balancer closed the connection because
+    it has no backend.
     """
 
 
@@ -461,7 +470,10 @@ class ConfigError(InformersError):
 
 
 class YAMLError(InformersError, ValueError):
-    """The text is not YAML that kubectl would read. `problem` says why, and `line`, counted from 1, says where."""
+    """The text is not YAML that kubectl would read.
+
+    `problem` describes the error, and `line` is its line number, counted from 1.
+    """
 
     def __init__(self, problem: str, line: int = 1) -> None:
         super().__init__(problem, line)
@@ -481,15 +493,18 @@ class ScopeError(InformersError, ValueError):
 
 
 class InvalidNameError(InformersError, ValueError):
-    """No object can have this name or namespace, so no request was sent.
+    """The name or namespace is not valid for any object, so no request was sent.
 
-    As in client-go, it must not be empty, "." or "..", or contain "/" or "%". Otherwise a name from a user's spec could
-    address a subresource or a whole collection.
+    As in client-go, a name must not be empty, "." or "..", and must not contain "/" or "%". Without this check, a name
+    taken from a user's spec could change the URL so that it addresses a subresource or a whole collection.
     """
 
 
 class CommandError(InformersError):
-    """A command in a container failed, or wrote too much. The message quotes neither arguments nor output."""
+    """A command in a container failed, or produced too much output.
+
+    The message includes neither the command's arguments nor its output.
+    """
 
 
 class ClientClosed(InformersError):
@@ -497,7 +512,10 @@ class ClientClosed(InformersError):
 
 
 class SyncError(InformersError):
-    """A cache did not sync. The message names the cache and the reason; `reason` is the reason alone, "" if unknown."""
+    """A cache did not sync.
+
+    The message names the cache and the reason. The attribute `reason` holds only the reason, or "" if it is unknown.
+    """
 
     def __init__(self, message: str, reason: str = "") -> None:
         super().__init__(message)
@@ -521,7 +539,7 @@ class InformerStopped(InformersError):
 
 
 class InformerInherited(InformerStopped, RuntimeError):
-    """The informer runs in the process from which this one was forked, so its cache is not updated here."""
+    """The informer was started before a fork, and is used in the child process, where its cache is not updated."""
 
 
 class UnknownIndex(InformersError, KeyError):

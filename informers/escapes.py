@@ -1,8 +1,9 @@
-"""Finds values in a text that has escaped them, perhaps several times. Pure.
+"""Finds values in a text even if the text contains them in escaped form, perhaps escaped several times. No I/O.
 
-A server quotes a value as JSON or with Go's ``%q``, a URL has it percent-encoded, a proxy's error page as HTML, and
-Python's `repr` adds another layer. Each encoder chooses which characters it escapes, so the spellings of a value cannot
-be listed. Instead, the text is decoded one layer at a time, and each match is traced back to the original.
+A server may quote a value as JSON or with Go's ``%q``. A URL contains the value percent-encoded, a proxy's error page
+contains it HTML-escaped, and Python's `repr` adds another layer of escapes. Encoders differ in which characters they
+escape, so it is not possible to list every escaped form of a value. Instead, this module decodes the text one layer at
+a time, and maps the position of each match back to the original text.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ _CONTROLS = dict(zip("abfnrtv", "\a\b\f\n\r\t\v", strict=True))
 
 
 def _utf8(prefix: str) -> str:
-    """Return the pattern for the bytes of one character, each as `prefix` and two hexadecimal digits."""
+    """Return a regex for one UTF-8 character in which each byte is written as `prefix` and two hexadecimal digits."""
     more = f"(?:{prefix}[89ab][0-9a-f])"
     return f"{prefix}(?i:[cd][0-9a-f]{more}|e[0-9a-f]{more}{{2}}|f[0-4]{more}{{3}}|[0-9a-f]{{2}})"
 
@@ -47,13 +48,19 @@ _ENCODINGS: tuple[tuple[re.Pattern[str], Callable[[str], str]], ...] = (
 
 
 def find_escaped(text: str, values: Collection[str]) -> list[tuple[int, int]]:
-    """Return the start and end of each occurrence of the values, which must not be empty. They may overlap."""
-    # A query has "+" for a space, and a path does not.
+    """Return the start and end position of each occurrence of the values in `text`.
+
+    No value may be an empty string. The returned ranges may overlap.
+    """
+    # In a URL, "+" stands for a space in the query but not in the path. So the search treats "+" and " " as equal.
     return list(_find(text, {value.replace("+", " ") for value in values}, _MAX_LAYERS, {})) if values else []
 
 
 def _find(text: str, values: set[str], layers: int, searched: dict[str, int]) -> Iterator[tuple[int, int]]:
-    """Search a text and its decodings. `searched` has the layers that were left for each text seen so far."""
+    """Yield the matches in `text`, and in the texts that result from decoding up to `layers` layers of escapes.
+
+    To avoid repeated work, `searched` maps each text that was already searched to the value of `layers` at that time.
+    """
     if searched.get(text, -1) >= layers:
         return
     searched[text] = layers
@@ -70,9 +77,9 @@ def _find(text: str, values: set[str], layers: int, searched: dict[str, int]) ->
 
 
 def _decode(text: str, pattern: re.Pattern[str], decode: Callable[[str], str]) -> tuple[str, Callable[[int], int]]:
-    """Return the text without one layer of escapes, and a function from positions in it to positions in `text`."""
-    positions: list[int] = []  # of each decoded escape
-    removed = [0]  # characters, up to each of them
+    """Decode one layer of escapes. Return the result, and a function that maps its positions to positions in `text`."""
+    positions: list[int] = []  # the position of each decoded escape in the result
+    removed = [0]  # removed[n] is the number of characters by which the first n escapes have shortened the text
 
     def replace(match: re.Match[str]) -> str:
         character = decode(match[0])

@@ -1,7 +1,7 @@
 """`ObjectKey`: the namespace and name of an object.
 
-Queues, indexes, tombstones, errors and log messages refer to objects by key. The text form is client-go's:
-``namespace/name``, or ``name`` for cluster-scoped objects.
+Queues, indexes, tombstones, errors and log messages refer to objects by key. As in client-go, the string form of a key
+is ``namespace/name``, or ``name`` for cluster-scoped objects.
 """
 
 from __future__ import annotations
@@ -15,7 +15,9 @@ from workqueue.arguments import Rule
 
 
 class ObjectKey(NamedTuple):
-    """A namespace (empty for cluster-scoped objects) and a name. Hashable, sortable, equal to a tuple.
+    """A namespace (empty for cluster-scoped objects) and a name.
+
+    Keys are hashable and sortable, and compare equal to the tuple ``(namespace, name)``.
 
     >>> ObjectKey.parse("shop/web")
     ObjectKey(namespace='shop', name='web')
@@ -31,13 +33,13 @@ class ObjectKey(NamedTuple):
 
     @classmethod
     def parse(cls, text: str) -> ObjectKey:
-        """The inverse of ``str(key)``, like client-go's ``SplitMetaNamespaceKey``.
+        """Parse the string form of a key, like client-go's ``SplitMetaNamespaceKey``. The inverse of ``str(key)``.
 
         :param text: ``namespace/name`` or ``name``
         :raises TypeError: `text` is not a string
-        :raises ValueError: more than one slash, an empty name, or an empty namespace before a slash
+        :raises ValueError: `text` has more than one slash, an empty name, or an empty namespace before a slash
         """
-        if not isinstance(text, str):  # `checked` would double the time of a lister's get
+        if not isinstance(text, str):  # checked by hand, because `@checked` would make `Lister.get` twice as slow
             raise TypeError(f"text: expected a string, got {brief_repr(text)}")
         namespace, slash, name = text.partition("/")
         if not slash:
@@ -69,15 +71,16 @@ def _has_key(value: object) -> bool:
 _KEY = Rule('an ObjectKey, "namespace/name", or an object with a metadata.name', _has_key)
 
 KeyLike: TypeAlias = Annotated[ObjectKey | str | tuple[str, str] | Mapping[str, Any] | Model, _KEY]
-"""An `ObjectKey`, its text, a pair (namespace, name), or the object that has the key."""
+"""An `ObjectKey`, the string form of a key, a (namespace, name) pair, or an object whose metadata gives the key."""
 
 
 def as_key(key: Any) -> ObjectKey:
-    """Return the key that a `KeyLike` stands for. Every function that takes a key uses this.
+    """Convert a `KeyLike` to an `ObjectKey`. Every function that accepts a key calls this function.
 
-    Raises TypeError for any other value, and ValueError for malformed text.
+    Raises TypeError if the value is not a `KeyLike`, and ValueError if it is a malformed string.
     """
-    if type(key) is ObjectKey and key.namespace is not None:  # in a model, an absent namespace is None
+    # A key that was built from the fields of a model may have the namespace None, which is replaced by "" below.
+    if type(key) is ObjectKey and key.namespace is not None:
         return key
     if isinstance(key, str):
         return ObjectKey.parse(key)

@@ -6,7 +6,9 @@ from typing import NamedTuple
 
 
 class GroupVersionKind(NamedTuple):
-    """The type of an object, as in apimachinery's ``schema.GroupVersionKind``. A plain pair is accepted in its place.
+    """The type of an object, like apimachinery's ``schema.GroupVersionKind``.
+
+    Wherever a `GroupVersionKind` is expected, a plain ``(api_version, kind)`` tuple is accepted too.
 
     >>> GroupVersionKind("apps/v1", "Deployment").group
     'apps'

@@ -1,8 +1,8 @@
 """The interface between a reflector and its source: list, watch, and the values that they return.
 
-`Resource.list_watch` implements it over HTTP, `informers.testing.FakeListWatch` in memory. A `ListWatch` covers one
-kind in one scope (namespace and selectors). Its methods block until the response arrives, and raise `ApiError` or
-`TransportError`.
+`Resource.list_watch` implements the interface over HTTP, and `informers.testing.FakeListWatch` implements it in memory.
+A `ListWatch` covers one kind in one scope (a namespace and selectors). Its methods block until the response arrives,
+and raise `ApiError` or `TransportError` on failure. A *reader* is one user of a source, usually a reflector.
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ class WatchEvent(msgspec.Struct, frozen=True, gc=False):
 class ObjectList(msgspec.Struct, Generic[ModelT], frozen=True):
     """One page of a list. Iterating over it yields its items.
 
-    `continue_` is the token for the next page, "" on the last one. `remaining` is the server's estimate of how
-    many items follow. `unreadable` has one entry per item that could not be decoded: its key, or None if the key is
-    unreadable too.
+    `continue_` is the token for the next page, or "" on the last page. `remaining` is the server's estimate of how
+    many items follow. `unreadable` has one entry for each item that could not be decoded. The entry is the key of the
+    item, or None if the key could not be decoded either.
     """
 
     items: Sequence[ModelT]
@@ -62,19 +62,19 @@ class WatchStream(Protocol):
     unreadable: int = 0
     """Number of events that were skipped because they could not be decoded."""
     last_unreadable: str = ""
-    """Describes the last of them."""
+    """A description of the last event that could not be decoded."""
     unreadable_keys: Collection[ObjectKey] = ()
-    """Their keys, as far as they could be read."""
+    """The object keys of the events that could not be decoded, for those events whose key was readable."""
 
     @abstractmethod
     def __next__(self) -> WatchEvent: ...
 
     @abstractmethod
     def close(self) -> None:
-        """End the watch, and any read that is blocked. Idempotent; may be called from any thread."""
+        """End the watch and unblock any read in progress. Idempotent; may be called from any thread."""
 
     def read_batch(self) -> list[WatchEvent]:
-        """Wait for the first event and return all that have arrived, or an empty list at the end."""
+        """Wait for an event, and return all events that have arrived. Return an empty list if the watch has ended."""
         event = next(self, None)
         return [] if event is None else [event]
 
@@ -91,7 +91,10 @@ class WatchStream(Protocol):
 
 
 class WatchListSupport:
-    """Whether a server streams the initial list of a resource. Shared by all readers, from any thread."""
+    """Remembers whether a server can stream the initial list of a resource through a watch (WatchList).
+
+    All readers of the resource share one instance, and may use it from any thread.
+    """
 
     def __init__(self) -> None:
         self.work = True
@@ -99,11 +102,13 @@ class WatchListSupport:
 
 
 class Outage:
-    """Decides who tries to connect to a server that refuses connections, and when.
+    """Coordinates the reconnection attempts to a server that refuses connections.
 
-    All readers of a server share one. A refused connection costs next to nothing and shows at once when the server is
-    back, so the wait does not grow: one reader tries about once a second, and the others follow when it succeeds.
-    May be used from any thread; at worst a race causes one extra attempt.
+    All readers of a server share one instance. A refused connection costs almost nothing, and frequent attempts notice
+    quickly when the server is back, so there is no exponential backoff. Instead, one reader tries about once a second,
+    and the other readers reconnect after that reader has succeeded.
+
+    The methods may be called from any thread. At worst, a race causes one extra attempt.
     """
 
     def __init__(self) -> None:
@@ -118,7 +123,10 @@ class Outage:
         self._next_turn = None
 
     def take_turn(self, now: float, pause: float) -> float:
-        """Return 0 if the caller may try now, else the seconds (less than `pause`) after which to call this again."""
+        """Return 0 if the caller may try to connect now, or else the number of seconds to wait before asking again.
+
+        The returned wait is always shorter than `pause`.
+        """
         turn = self._next_turn
         if turn is None:
             return 0.0
@@ -129,17 +137,19 @@ class Outage:
 
 
 class ListWatch(Protocol):
-    """The source of a reflector. `timeout` limits a list, or the opening of a watch; a list may take longer while it
-    makes progress. Implementations derive from this class and need only `list` and `watch`.
+    """The source from which a reflector lists and watches objects.
+
+    The `timeout` arguments limit a list request, or the time to open a watch. A list may exceed its timeout as long as
+    it makes progress. Implementations derive from this class and need to define only `list` and `watch`.
     """
 
     description: str = ""
-    """Names the source in messages."""
+    """The name of the source in log and error messages."""
     watch_list_support: WatchListSupport | None = None
     outage: Outage | None = None
-    """Readers whose sources share these two objects share what they learn about the server."""
+    """If sources share `outage` and `watch_list_support`, their readers share what they learn about the server."""
     compress: Compress | None = None
-    """Informers call it with the objects that they receive. Without it, their caches are not compressed."""
+    """The function that informers call to compress the objects they receive. If None, the cache is not compressed."""
 
     @abstractmethod
     def list(
@@ -153,14 +163,14 @@ class ListWatch(Protocol):
     ) -> ObjectList:
         """Return the objects, or one page of them. Blocks. The options are those of ``metav1.ListOptions``.
 
-        :param resource_version: "" for the latest state, "0" for any state, any other value for a state that is not
-            older
+        :param resource_version: "" requests the latest state, and "0" accepts a state of any age. Any other value
+            requests a state that is not older than that version.
         :param resource_version_match: "NotOlderThan", or "Exact" for exactly that version
         :param limit: the maximum number of objects in the page; None for all
         :param continue_: the token from the previous page
         :param timeout: seconds that the request may take
-        :raises ApiError: an error response: `ExpiredError` if the version or token is too old, `KindNotFoundError` if
-            the kind is not served (a cache then keeps its objects)
+        :raises ApiError: the server returned an error. It is an `ExpiredError` if the version or the token is too old,
+            and a `KindNotFoundError` if the kind is not served (in which case a cache keeps its objects).
         :raises TransportError: no complete response arrived
         :raises MalformedResponseError: the response is not a list
         """
@@ -177,9 +187,9 @@ class ListWatch(Protocol):
         resource_version_match: str | None = None,
         timeout: float | None = None,
     ) -> WatchStream:
-        """Open a watch. Blocks until the source accepts the request. Raises the errors of `list`.
+        """Open a watch, blocking until the source accepts the request. Raises the same errors as `list`.
 
-        :param resource_version: the stream has the changes after this version
+        :param resource_version: the watch delivers the changes that were made after this version
         :param timeout_seconds: how long the source should keep the stream open
         :param allow_bookmarks: ask for BOOKMARK events, which only advance the version
         :param send_initial_events: begin with the current objects as ADDED events, followed by a bookmark (KEP-3157)
@@ -190,29 +200,32 @@ class ListWatch(Protocol):
         ...
 
     def latest_version(self, *, timeout: float | None = None) -> str:
-        """Return the current resourceVersion of the source, or "" (the default) if its versions never go back.
+        """Return the current resourceVersion of the source.
 
-        A reflector calls it before it resumes a watch, to notice that the source was restored from a backup.
+        A reflector calls this method before it resumes a watch, to detect that the source was restored from a backup.
+        The default implementation returns "", which is suitable for a source whose versions never decrease.
 
         :param timeout: in seconds
-        :raises RequestError: as `list` does
+        :raises RequestError: for the same reasons as `list`
         """
         return ""
 
     def versions(self, *, timeout: float | None = None) -> tuple[Versions, str] | None:
-        """Return the current versions of all objects, and that of the list; None (the default) if a list is as cheap.
+        """Return the uid and resourceVersion of every object, and the resourceVersion of the list.
 
-        A reflector calls it to confirm that a cache is up to date.
+        A reflector calls this method to confirm that a cache is up to date without fetching whole objects. The default
+        implementation returns None, which is suitable for a source where a full list costs no more.
 
         :param timeout: seconds that each request may take
-        :raises RequestError: as `list` does
+        :raises RequestError: for the same reasons as `list`
         """
         return None
 
     def is_namespaced(self) -> bool | None:
         """Return whether the objects have a namespace, or None (the default) if that is not known. Does not block.
 
-        A lister calls it to tell a key of the wrong form from the key of an object that does not exist.
+        When a lookup finds nothing, a lister calls this method to check whether the key wrongly has, or lacks, a
+        namespace.
         """
         return None
 
@@ -221,4 +234,7 @@ class ListWatch(Protocol):
         return self
 
     def interrupt(self) -> None:
-        """Abort the requests in flight and make later ones fail. From any thread. Does nothing by default."""
+        """Abort the requests in flight and make later requests fail.
+
+        May be called from any thread. The default implementation does nothing.
+        """

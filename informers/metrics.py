@@ -1,7 +1,8 @@
 """Prometheus metrics for informers, for the requests of a client, and for recorded events.
 
-Informer metrics are read from `SharedInformer.status()` on each scrape, so they cost nothing in between and need no
-thread. Requests are counted as they complete. `prometheus_client` is imported when one of the classes is created.
+Informer metrics are read from `SharedInformer.status()` on each scrape, so they cost nothing between scrapes and need
+no thread. Requests are counted as they complete. `prometheus_client` is not imported until one of the classes is
+instantiated.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ __all__ = ["InformerMetricsProvider", "PrometheusEventMetrics", "PrometheusInfor
 
 _Labels = tuple[str, ...]
 
-# A float64 holds 15 digits exactly; client-go shows as many of a version.
+# A float64 represents 15 decimal digits exactly. client-go also exports the last 15 digits of a resourceVersion.
 _VERSION_DIGITS = 15
 _SECONDS = (0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0, 60.0)
 _BYTES = (64.0, 256.0, 512.0, 1024.0, 4096.0, 16384.0, 65536.0, 262144.0, 1048576.0, 4194304.0, 16777216.0)
@@ -37,12 +38,15 @@ _BYTES = (64.0, 256.0, 512.0, 1024.0, 4096.0, 16384.0, 65536.0, 262144.0, 104857
 class PrometheusRequestMetrics:
     """Counts a client's requests: ``Client.from_kubeconfig(on_request=PrometheusRequestMetrics(registry))``.
 
-    The names are client-go's: `rest_client_requests_total` by `code` (``<error>`` if there was no response),
-    `method` and `host`; `rest_client_request_duration_seconds`, `rest_client_request_size_bytes` and
-    `rest_client_response_size_bytes` by `verb`, which is also the HTTP method, and `host`. Each attempt is counted, so
-    a retried request counts twice. For a watch, only opening it is counted.
+    The metrics have the same names as in client-go. `rest_client_requests_total` has the labels `code` (``<error>`` if
+    there was no response), `method` and `host`. `rest_client_request_duration_seconds`,
+    `rest_client_request_size_bytes` and `rest_client_response_size_bytes` have the labels `verb` (the HTTP method) and
+    `host`.
 
-    :param registry: where to register; None creates a new registry, available as the attribute `registry`
+    Each attempt is counted, so a request that is retried once counts twice. For a watch, only the request that opens
+    the watch is counted.
+
+    :param registry: the registry for the metrics; None creates a new registry, available as the attribute `registry`
     """
 
     @checked
@@ -50,7 +54,8 @@ class PrometheusRequestMetrics:
         from prometheus_client import CollectorRegistry, Counter, Histogram
 
         self.registry = CollectorRegistry() if registry is None else registry
-        self._series = lru_cache(maxsize=256)(self._find_series)  # finding them takes longer than counting
+        # Looking up a time series by its labels takes longer than updating it, so the lookups are cached.
+        self._series = lru_cache(maxsize=256)(self._find_series)
         self._requests = Counter(
             "rest_client_requests_total",
             "Number of HTTP requests, partitioned by status code, method, and host.",
@@ -84,9 +89,10 @@ class PrometheusRequestMetrics:
 class PrometheusEventMetrics:
     """Counts recorded events: ``EventBroadcaster(client, on_result=PrometheusEventMetrics(registry))``.
 
-    The metric is `pysedna_events_total` by `result`; see `informers.record.EventBroadcaster` for the results.
+    The metric is `pysedna_events_total`, with the label `result`. See `informers.record.EventBroadcaster` for the
+    possible results.
 
-    :param registry: where to register; None creates a new registry, available as the attribute `registry`
+    :param registry: the registry for the metrics; None creates a new registry, available as the attribute `registry`
     """
 
     @checked
@@ -103,19 +109,21 @@ class PrometheusEventMetrics:
 
 
 class PrometheusInformerMetrics:
-    """Reports informers to a `prometheus_client` registry. Pass it to an informer or to a factory as `metrics`.
+    """Exports the status of informers to Prometheus. Pass an instance to an informer or a factory as `metrics`.
 
-    By `name` (of the informer): `informer_synced`, `informer_objects`, `informer_queued_items`,
-    `informer_store_resource_version` (its last 15 digits), `informer_lag_seconds` (see `ReflectorStatus.lag`; present
-    after the first list), `informer_time_travel_total`, `informer_unreadable_total`, `informer_index_errors_total`
-    (also by `index`); `reflector_lists_total`, `reflector_watches_total`, `reflector_events_total`,
-    `reflector_failures_total`. By `name` and `handler`: `informer_handler_pending`, `informer_handler_delivered_total`,
-    `informer_handler_coalesced_total`, `informer_handler_failed_total`.
+    These metrics have the label `name`, which is the name of the informer: `informer_synced`, `informer_objects`,
+    `informer_queued_items`, `informer_store_resource_version` (the last 15 digits of the resourceVersion),
+    `informer_lag_seconds` (see `ReflectorStatus.lag`; present after the first list), `informer_time_travel_total`,
+    `informer_unreadable_total`, `informer_index_errors_total` (which also has the label `index`),
+    `reflector_lists_total`, `reflector_watches_total`, `reflector_events_total` and `reflector_failures_total`.
 
-    Values of informers with the same name are added up; for versions and lags the highest is shown. An informer that no
-    longer exists is not shown.
+    These metrics have the labels `name` and `handler`: `informer_handler_pending`, `informer_handler_delivered_total`,
+    `informer_handler_coalesced_total` and `informer_handler_failed_total`.
 
-    :param registry: where to register; None creates a new registry, available as the attribute `registry`
+    If several informers have the same name, their values are added up, except that the maximum is reported for the
+    resourceVersion and the lag. An informer that has been garbage collected is no longer reported.
+
+    :param registry: the registry for the metrics; None creates a new registry, available as the attribute `registry`
     """
 
     @checked
@@ -134,7 +142,7 @@ class PrometheusInformerMetrics:
     def informer(self, status: Callable[[], InformerStatus]) -> None:
         """Start reporting an informer. Called by the informer.
 
-        :param status: the method `status` of the informer, to which only a weak reference is kept
+        :param status: the informer's bound method `status`. Only a weak reference to it is kept.
         """
         with self._lock:
             self._informers.append(weakref.WeakMethod(status))
@@ -203,13 +211,13 @@ def _fill(table: _Table, status: InformerStatus) -> None:
 
 
 class _Table:
-    """Values by metric and labels; values with equal labels are combined."""
+    """The values of one scrape, by metric and labels. Values with the same metric and labels are combined."""
 
     def __init__(self) -> None:
         self._values: dict[tuple[str, str, str, str], dict[_Labels, float]] = {}
 
     def gauge(self, name: str, text: str, labels: _Labels, value: float, label: str = "") -> None:
-        """Add to a gauge. `label` is the name of the second label, if there is one."""
+        """Add `value` to a gauge. `label` is the name of the metric's second label, if it has one besides "name"."""
         self._add(("gauge", name, text, label), labels, value)
 
     def count(self, name: str, text: str, labels: _Labels, value: float, label: str = "") -> None:

@@ -1,8 +1,9 @@
-"""Keeps secrets out of errors, logs, events and conditions. Pure.
+"""Keeps secrets out of errors, logs, events and conditions. No I/O.
 
 Credentials in URLs, tokens and private keys have a recognizable form, so `redact` finds them in any text. The data of a
-Secret has none: a webhook may quote it in any encoding, and the client that deletes a Secret has never seen it. So
-`redact_secret_message` works the other way around, and keeps only the phrases that are known to be harmless.
+Secret cannot be recognized: a webhook may quote the data in any encoding, and a client that deletes a Secret has never
+seen its data. So `redact_secret_message` uses an allowlist instead, and keeps only phrases that are known to be
+harmless.
 
 The text may come from an attacker, so every pattern must match in linear time.
 """
@@ -22,7 +23,8 @@ __all__ = ["redact", "redact_record"]
 
 REDACTED = "[redacted]"
 
-_SHORTEST_SECRET = 6  # replacing a shorter one would garble ordinary words, and so reveal it
+# Shorter secrets are not replaced. They may occur inside ordinary words, and the gaps in those words would reveal them.
+_SHORTEST_SECRET = 6
 _SCHEME = re.compile(r"[a-z][a-z0-9+.-]{0,30}:/+", re.IGNORECASE)
 _URL = re.compile(
     rf"""(?: \b{_SCHEME.pattern}
@@ -31,16 +33,17 @@ _URL = re.compile(
     re.IGNORECASE | re.VERBOSE,
 )
 _END_OF_USERINFO = re.compile(r".*@(?!sha\d+:)", re.DOTALL)  # in an image reference, @ precedes the digest
-_QUERY = re.compile(r"([?#])(?!timeout=\d+s\Z).+", re.DOTALL)  # the API server adds a timeout to the URL of a webhook
-_TOKENS = (  # the first group stays
+# The "?timeout=10s" that the API server appends to the URL of a webhook is harmless, so this pattern does not match it.
+_QUERY = re.compile(r"([?#])(?!timeout=\d+s\Z).+", re.DOTALL)
+_TOKENS = (  # in each pattern, the first group is kept and the rest of the match is redacted
     re.compile(r"(?i)([?&;][\w-]{0,30}(?:sig|signature|token|key|secret|password|credential)=)[^\s\"'&\\]+"),
     re.compile(r"(?i)(authorization\W{1,6}(?:b['\"])?(?:bearer|basic) )[^\s\"']+"),
     re.compile(r"(\bBearer )[\w.~+/=-]{16,}"),
     re.compile(r"()(?<![\w-])eyJ[\w-]++\.[\w-]++\.[\w-]*"),  # a JSON Web Token
     re.compile(r"(?s)(-----BEGIN [A-Z ]{0,20}PRIVATE KEY-----).*?(?=-----END|\Z)"),
 )
-# A Secret that was printed as JSON, YAML or a dict. Its values may contain braces, so the rest of the line is dropped,
-# and so are the indented lines that follow.
+# These patterns find a Secret that was printed as JSON, YAML or a dict. Its values may contain braces, so the end of
+# the data cannot be located. Therefore the rest of the line is redacted, together with the indented lines that follow.
 _SECRET_KIND = re.compile(r"""kind\\*["']?: ?\\*["']?Secret(?:List)?\b|["']stringData\\*["']:""")
 _SECRET_DATA = re.compile(r"""(\b(?:data|stringData|string_data)\\*["']?: ?)(?:\{.*|(?=\n))(?:\n++[ \t].*)*""")
 
@@ -51,7 +54,7 @@ _SECRET_PATH = re.compile(
 _NAME = r"[\w.:@/-]{0,253}"
 _FIELD = rf"(?:metadata|data|stringData|type|immutable|spec|patch)(?:\.[\w.-]{{1,253}}|\[{_NAME}\])?"
 _TEXT = r'"[^"]{0,253}"'
-# What kube-apiserver says about a Secret, apart from its values.
+# Phrases that kube-apiserver uses in messages about a Secret, and that contain none of the Secret's values.
 _HARMLESS_PHRASES = (
     rf'^(?:\w{{1,30}}|tokenreviews[\w.]{{0,30}})?(?: "{_NAME}")? (?:not found|already exists|is forbidden|is invalid)',
     rf'^Operation cannot be fulfilled on \w+ "{_NAME}"',
@@ -77,12 +80,13 @@ _HARMLESS_PHRASES = (
     r"cannot convert \w{1,10} to \w{1,10}\b|unrecognized type: \w{1,10}$",
     r"illegal base64 data at input byte \d+|failed to create typed patch object|expected (?:string|map|list)",
     rf'strict decoding error|(?:unknown|duplicate) field "{_NAME}"',
-    # What msgspec says when it decodes one.
+    # The messages of msgspec when it fails to decode a Secret.
     r"^Expected `[\w |]+`(?:, got `\w+`)?|^Object missing required field `[\w.-]+`|at `\$[\w.\[\]-]*`$",
 )
 _HARMLESS = re.compile(f"({'|'.join(_HARMLESS_PHRASES)})")
-# A 403 of an authorizer, which never sees the object, or of a built-in admission plugin, which never quotes its data.
-# The message of a webhook begins differently, and that of an admission policy has "denied request".
+# Matches a 403 message from an authorizer or a built-in admission plugin. Both are safe to show: an authorizer never
+# sees the object, and the built-in plugins never quote its data. The pattern does not match the message of a webhook,
+# which begins differently, or the message of an admission policy, which contains "denied request".
 _FORBIDDEN_BY_SERVER = re.compile(rf'[a-z0-9.]{{1,253}}(?: "{_NAME}")? is forbidden: (?!.*denied request)', re.DOTALL)
 _SEPARATORS = re.compile(r"[\s:,.\[\]-]{0,4}")
 
@@ -90,24 +94,27 @@ _SEPARATORS = re.compile(r"[\s:,.\[\]-]{0,4}")
 def redact_url(url: str) -> str:
     """Return a URL without its user, password, query and fragment, for use in a message.
 
-    :param url: need not be valid. If it is unclear where the password ends, more than the password is removed.
+    :param url: the URL, which may be malformed. If it is unclear where the password ends, more than the password is
+        removed.
     """
     scheme = match[0] if (match := _SCHEME.match(url)) else ""
     rest = url.removeprefix(scheme)
     userinfo = match[0] if (match := _END_OF_USERINFO.match(rest)) else ""
     if userinfo and (":" in userinfo or "/" not in userinfo):  # otherwise the @ comes after the host
-        if _QUERY.search(userinfo):  # a password with a ?, or a query with an @
+        # The URL is ambiguous: either the password contains a "?", or the query contains an "@".
+        if _QUERY.search(userinfo):
             return scheme + REDACTED
         rest = f"{REDACTED}@{rest.removeprefix(userinfo)}"
     return scheme + _QUERY.sub(rf"\1{REDACTED}", rest)
 
 
 def redact(text: str, secrets: Iterable[str] = ()) -> str:
-    """Return a text without credentials in URLs, bearer tokens, private keys and the data of printed Secrets.
+    """Return `text` with credentials in URLs, bearer tokens, private keys and the data of printed Secrets removed.
 
-    :param text: the whole text. Shorten it afterwards: a URL that is cut off in its password cannot be recognized.
-    :param secrets: further values to remove, such as the token of a request; ignored if shorter than 6 characters.
-        They are also found if they are escaped for JSON, Go, Python, a URL or HTML.
+    :param text: the whole text. Truncate it only after redacting, because a URL that is cut off in the middle of its
+        password cannot be recognized.
+    :param secrets: further values to remove, such as the token of a request. Values shorter than 6 characters are
+        ignored. The values are also found if they are escaped for JSON, Go, Python, a URL or HTML.
     """
     text = _redact_values(text, [secret for secret in secrets if len(secret) >= _SHORTEST_SECRET])
     if _SECRET_KIND.search(text):
@@ -133,7 +140,7 @@ def _redact_url_in_text(match: re.Match[str]) -> str:
 
 
 def is_secret_path(path: str) -> bool:
-    """Whether the requests or responses at this URL path of the API contain Secrets or tokens.
+    """Return whether the requests or responses at this URL path of the API contain Secrets or tokens.
 
     :param path: such as ``/api/v1/namespaces/shop/secrets``
     """
@@ -141,9 +148,10 @@ def is_secret_path(path: str) -> bool:
 
 
 def redact_secret_message(message: str) -> str:
-    """Return an error or warning about a Secret with only the API server's own phrases: which field, and which rule.
+    """Redact an error or warning about a Secret, keeping only the API server's standard phrases.
 
-    The reason for a 403 is kept whole, unless it comes from a webhook or an admission policy.
+    These phrases say which field violated which rule. The message of a 403 is kept unchanged, unless it comes from a
+    webhook or an admission policy.
 
     :param message: the server's text, which may quote a value
     """
@@ -158,7 +166,7 @@ def redact_secret_message(message: str) -> str:
 
 
 def redact_status(status: Mapping[str, Any], redact_message: Callable[[str], str]) -> dict[str, Any]:
-    """Return a copy of a `Status` with `redact_message` applied to its free text and to that of its causes.
+    """Return a copy of a `Status` with `redact_message` applied to the free text of the `Status` and of its causes.
 
     :param status: the decoded body of an error response
     :param redact_message: such as `redact` or `redact_secret_message`
@@ -182,15 +190,16 @@ def redact_status(status: Mapping[str, Any], redact_message: Callable[[str], str
 
 
 def redact_record(record: logging.LogRecord) -> bool:
-    """Apply `redact` to the message and traceback of a log record. Pass it to `addFilter` of a handler or logger.
+    """Apply `redact` to the message and traceback of a log record.
 
-    A record without secrets is not changed. One with a secret in its traceback gets `exc_text` instead of `exc_info`.
+    Pass this function to `addFilter` of a handler or logger. A record without secrets is not changed. If the traceback
+    contains a secret, `exc_info` is cleared and the redacted traceback is stored in `exc_text`.
 
-    :param record: changed in place, and never filtered out
+    :param record: the record, which is changed in place and is never filtered out
     """
     try:
         message = record.getMessage()
-    except Exception:  # noqa: BLE001 - the handler reports a bad format; a filter would raise into the caller
+    except Exception:  # noqa: BLE001 - let the handler report a bad format; raising here would fail the logging call
         return True
     if (safe := redact(message)) != message:
         record.msg, record.args = safe, ()
@@ -202,9 +211,10 @@ def redact_record(record: logging.LogRecord) -> bool:
 
 
 def brief_repr(value: object) -> str:
-    """Return a short `repr` of a wrong argument.
+    """Return a short, redacted `repr` of an invalid argument, for use in an error message.
 
-    :param value: anything. A mapping or a model may be a Secret, so only its keys or its class are shown.
+    :param value: any value. A mapping or a model may be a Secret, so only the keys of a mapping and the class of a
+        model are shown.
     """
     return _BriefRepr().repr(value)
 

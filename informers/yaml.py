@@ -1,9 +1,9 @@
 """Reads and writes YAML as kubectl does.
 
-Kubernetes converts YAML to JSON with `sigs.k8s.io/yaml`, whose dialect no Python library has: `y` and `off` are
-booleans and `0644` is octal, as in YAML 1.1, but `24:00`, dates and `=` are strings. Its parser is a port of libyaml.
-So libyaml handles the syntax here, and this module decides what the values mean. Errors never quote a value, because
-the input may be a kubeconfig or a Secret.
+Kubernetes converts YAML to JSON with `sigs.k8s.io/yaml`, and no Python library implements the same dialect. In that
+dialect, `y` and `off` are booleans and `0644` is octal, as in YAML 1.1, but `24:00`, dates and `=` are strings. The Go
+parser is a port of libyaml, so this module uses libyaml to parse the syntax and resolves the types of the values
+itself. Errors never quote a value, because the input may be a kubeconfig or a Secret.
 """
 
 from __future__ import annotations
@@ -49,18 +49,21 @@ _INTEGER = re.compile(r"[-+]?(0[xX][0-9a-fA-F]+|0[oO][0-7]+|0[bB][01]+|(?P<octal
 _FLOAT = re.compile(r"[-+]?(\.[0-9]+|[0-9]+(\.[0-9]*)?)([eE][-+]?[0-9]+)?")
 _MAX_DEPTH = 250
 _MAX_ALIASED = 1 << 20
-"""Values and characters that the aliases of one input may repeat. A few nested ones could fill any memory."""
+"""The limit on the total number of values and characters that the aliases of one input may expand to.
+
+Without a limit, a few nested aliases could exhaust the memory.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Document:
-    """A document with the positions of its fields, for messages about them."""
+    """A YAML document with the line numbers of its fields, for use in error messages."""
 
     value: Any
     lines: Mapping[FieldPath, int]
 
     def line(self, *path: str | int) -> int:
-        """Return the line, counted from 1, of a field, or else of its nearest parent.
+        """Return the line number of a field, counted from 1. For a missing field, use its nearest existing parent.
 
         :param path: names and list indexes, such as ``"spec", "ports", 0``
         """
@@ -81,7 +84,7 @@ def load(text: str | bytes) -> Any:
 
 @checked
 def load_all(text: str | bytes) -> list[Any]:
-    """Return the documents that are not empty, as `json.loads` would return them.
+    """Return the non-empty documents of `text`, each as plain data like the result of `json.loads`.
 
     :param text: YAML or JSON. Bytes are UTF-8, or UTF-16 with a byte order mark.
     :raises YAMLError: if the text is malformed or cannot be converted to JSON.
@@ -93,7 +96,7 @@ def load_documents(text: str | bytes, *, strict: bool = False) -> Iterator[Docum
     """Like `load_all`, but yield the documents of `text` one by one, with the lines of their fields.
 
     :param text: YAML or JSON
-    :param strict: refuse a key that occurs twice in a mapping. Otherwise the last value wins, as in kubectl.
+    :param strict: reject a key that occurs twice in a mapping. Otherwise the last value wins, as in kubectl.
     :raises YAMLError: the text is invalid
     """
     try:
@@ -110,13 +113,13 @@ def dump(document: object) -> str:
 
     :param document: mappings, sequences, strings, numbers, booleans and None; for example, an `Object`.
     :raises TypeError: for a value or key of another type.
-    :raises ValueError: for infinity and NaN, which kubectl refuses.
+    :raises ValueError: for infinity and NaN, which kubectl rejects.
     """
     return yaml.dump(document, Dumper=_Dumper, sort_keys=False)
 
 
 def dump_all(documents: Iterable[object]) -> str:
-    """Return `documents` as one file, with `---` before each. See `dump`.
+    """Return `documents` as one YAML text, with `---` before each document. See `dump`.
 
     :param documents: values that `dump` accepts
     """
@@ -124,7 +127,10 @@ def dump_all(documents: Iterable[object]) -> str:
 
 
 def _read_json(text: str | bytes, otherwise: YAMLError) -> Document:
-    """Read JSON that is not YAML 1.1, for example because it escapes an emoji."""
+    """Parse `text` as JSON after the YAML parser has rejected it. Raise `otherwise` if it is not valid JSON either.
+
+    Some JSON is not valid YAML 1.1, for example a string with an emoji that is escaped as a surrogate pair.
+    """
     try:
         return Document(msgspec.json.decode(text), {(): 1})
     except (msgspec.DecodeError, UnicodeError, RecursionError):
@@ -181,7 +187,7 @@ class _Reader:
             self._lines[*path, key] = _line(event)
             value = self._read(next(self._events), (*path, key), depth)
             if key == "<<" and isinstance(event, yaml.ScalarEvent) and not event.style:
-                # Unlike in the specification, merged fields replace those that come before the merge key.
+                # Unlike in the YAML specification, merged fields override the fields that precede the merge key.
                 for merged in reversed(value) if isinstance(value, list) else [value]:
                     if not isinstance(merged, dict):
                         raise YAMLError("expected a mapping or a list of mappings after <<", _line(event))
@@ -230,7 +236,7 @@ def _read_scalar(event: yaml.ScalarEvent) -> Any:
 
 
 def _resolve(text: str) -> str | float | None:
-    """Return what a scalar without quotes means."""
+    """Return the value of an unquoted scalar: a boolean, None, a number, or else the text itself."""
     if text in _KEYWORDS:
         return _KEYWORDS[text]
     if text[0] in "+-0123456789":
@@ -249,7 +255,7 @@ def _resolve(text: str) -> str | float | None:
 
 
 class _Dumper(yaml.SafeDumper):
-    """Also quotes the strings that only kubectl would mistake for another type, and writes no aliases."""
+    """A dumper that writes no aliases, and also quotes strings that kubectl, unlike PyYAML, reads as another type."""
 
     def represent_data(self, data: Any) -> yaml.Node:
         if isinstance(data, str):

@@ -1,4 +1,4 @@
-"""Caches kept equal to the API server: reflector, delta FIFO, indexer, shared informers and their handlers.
+"""Caches that mirror the API server: reflector, delta FIFO, indexer, shared informers and their handlers.
 
 The other packages of this project may import the names below. Users import from `informers`.
 """

@@ -1,9 +1,11 @@
 """`Backoff`: computes how long to wait before retrying a failed request. No I/O.
 
-Waits double from `base` to `cap`, and each is drawn at random from the upper half of its range, so that clients of a
-recovering server do not all return at the same moment. The defaults are those of client-go's reflector (0.8 s, factor
-2, 30 s, reset after two minutes without failures). Unlike there, the jitter stays below the cap, and requests that
-succeed for longer than the last wait reset the backoff, so that the next outage starts with short waits.
+The wait doubles with each failure, from `base` up to `cap`. Each wait is drawn at random from the upper half of its
+range, so that the clients of a recovering server do not all retry at the same moment. The defaults are the same as in
+client-go's reflector: start at 0.8 s, double up to 30 s, and reset after two minutes without failures.
+
+There are two differences from client-go. The jitter never makes a wait exceed the cap. And the backoff is also reset
+when requests have succeeded for longer than the last wait, so that the next outage starts with short waits.
 """
 
 from __future__ import annotations
@@ -21,8 +23,9 @@ from workqueue.rate_limiters import exponential_delay
 class BackoffConfig:
     """Settings of a `Backoff`, in seconds.
 
-    The n-th wait in a row (from 0) is drawn from [h/2, h] with h = min(2 * base * 2**n, cap). A failure more than
-    `reset_after` seconds after the previous one starts at n = 0 again.
+    The wait after the n-th consecutive failure (counted from 0) is drawn from [h/2, h], where
+    h = min(2 * base * 2**n, cap). If a failure occurs more than `reset_after` seconds after the previous failure, n
+    starts at 0 again.
     """
 
     base: float = 0.8
@@ -35,10 +38,10 @@ class BackoffConfig:
 
 
 class Backoff:
-    """The current series of failures. Not thread-safe."""
+    """Counts consecutive failures and computes the wait after each of them. Not thread-safe."""
 
     def __init__(self, config: BackoffConfig, random: Callable[[], float]) -> None:
-        """`random` returns numbers from [0, 1)."""
+        """Create a backoff. `random` returns numbers from [0, 1), which are used for jitter."""
         self._config = config
         self._random = random
         self._step = 0
@@ -47,7 +50,7 @@ class Backoff:
 
     @property
     def failures(self) -> int:
-        """Number of failures in the current series."""
+        """The number of failures since the backoff was last reset."""
         return self._step
 
     def next(self, now: float, *, cap: float | None = None) -> float:
@@ -63,9 +66,10 @@ class Backoff:
         return self._last_wait
 
     def record_success(self, seconds: float) -> None:
-        """Record that requests succeeded for `seconds`. Resets the backoff if that is longer than the last wait.
+        """Record that requests succeeded for `seconds`, and reset the backoff if that is longer than the last wait.
 
-        So if requests keep failing after some time, the waits still grow until they are longer than that time.
+        A shorter success does not reset the backoff. So if every connection fails after a few seconds, the waits still
+        grow until they are longer than a connection lasts.
         """
         if seconds > self._last_wait:
             self._step = 0

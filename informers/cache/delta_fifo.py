@@ -1,8 +1,8 @@
 """`DeltaFIFO`: the queue between reflectors and the cache, with the pending changes of each object.
 
-Reflectors add changes, and one thread removes them, both in batches under one lock. There is one entry per key, so the
-queue never holds more keys than the cache and the server have. Deltas of one key stay in order. `replace` turns a list
-into the deltas that lead to it, tombstones first, in one atomic step.
+Reflectors add changes and one thread removes them. Both sides work in batches, under the same lock. The queue has one
+entry per key, so it never holds more keys than the cache and the server have together. The deltas of each key stay in
+order. `replace` atomically queues the deltas that make the cache match a list, starting with the tombstones.
 """
 
 from __future__ import annotations
@@ -27,7 +27,10 @@ from workqueue.clock import Clock, MonotonicClock
 
 
 class DeltaType(Enum):
-    """The type of a change. REPLACED: the object is part of a new list. SYNC: unchanged, repeated by a resync."""
+    """The type of a change.
+
+    REPLACED means that the object is part of a new list. SYNC means that a resync repeats the unchanged object.
+    """
 
     ADDED = "Added"
     UPDATED = "Updated"
@@ -38,13 +41,13 @@ class DeltaType(Enum):
 
 _DELETED, _REPLACED = DeltaType.DELETED, DeltaType.REPLACED
 _CHANGES = (DeltaType.ADDED, DeltaType.UPDATED)
-_MOST_DELTAS = 1000  # per key; beyond that, intermediate changes are dropped
+_MOST_DELTAS = 1000  # when a key has more deltas than this, its intermediate changes are dropped
 
 
 class Tombstone(msgspec.Struct, frozen=True, gc=False):
-    """A delete that was not observed: the object is missing from a new list. `object` is its last known state, if any.
+    """A deletion that the watch missed, like client-go's DeletedFinalStateUnknown.
 
-    client-go's DeletedFinalStateUnknown.
+    The deletion was inferred because the object is missing from a new list. `object` is the last known state, if any.
     """
 
     key: ObjectKey
@@ -52,7 +55,7 @@ class Tombstone(msgspec.Struct, frozen=True, gc=False):
 
 
 class Delta(msgspec.Struct, frozen=True, gc=False):
-    """One change to one object. With `is_merged`, changes that came before it were dropped."""
+    """One change to one object. `is_merged` is True if earlier changes of the object were dropped from the queue."""
 
     type: DeltaType
     object: Object | Tombstone
@@ -82,14 +85,15 @@ class DeltaFIFO:
     At most about a thousand deltas per key are kept: beyond that, intermediate changes of an object are dropped. After
     `close`, queued entries can still be removed, and writes are still accepted.
 
-    :param known: the store that the consumer updates. Deletes of objects that are neither known nor queued are dropped,
-        and `replace` uses it to find deleted objects.
-    :param transform: applied once to every incoming object, but not to tombstones or SYNC. If it raises, `add`,
-        `update`, `delete` and `extend` raise before anything has changed; `replace` keeps the known object.
-    :param on_poison: receives the key and the error of a failed transform; the change is then skipped and nothing is
-        raised
-    :param namespaces: for one source per namespace: `replace` must name the namespace that it lists, and `has_synced`
-        waits for all of them
+    :param known: the store that the consumer of the queue updates. The deletion of an object that is neither in this
+        store nor queued is ignored. `replace` compares the list with this store to find deleted objects.
+    :param transform: applied once to every incoming object, but not to tombstones or SYNC deltas. If the transform
+        raises, `add`, `update`, `delete` and `extend` propagate the exception and leave the queue unchanged, whereas
+        `replace` keeps the previous state of that object.
+    :param on_poison: called with the key and the exception when the transform raises. If this callback is given, the
+        change is skipped and the exception is not propagated.
+    :param namespaces: the namespaces, if each of them has its own source. `replace` must then be called with the
+        namespace that was listed, and `has_synced` is False until every namespace has been listed.
     :param clock: measures the timeout of `pop`
     """
 
@@ -107,7 +111,7 @@ class DeltaFIFO:
         self._transform = transform
         self._on_poison = on_poison
         self._clock: Clock = clock or MonotonicClock()
-        # Re-entrant, because `process` runs while it is held and may add.
+        # The lock is re-entrant, because `process` is called with the lock held and may add to the queue.
         self._condition = threading.Condition(threading.RLock())
         # Most keys have only one delta, which is stored without a list to save work for the garbage collector.
         self._items: _Entries = {}
@@ -115,33 +119,33 @@ class DeltaFIFO:
         self._queue: deque[ObjectKey] = deque()
         self._unlisted: set[str] = set(namespaces) or {""}
         self._by_namespace = bool(namespaces)
-        self._initial = 0  # number of entries up to the last one of the first list
+        self._initial = 0  # how many entries must still be popped before the first list is fully processed
         self._processing = False
         self._interrupted = False
         self._closed = False
         self.overflows = 0
-        """How often a key had so many deltas that intermediate ones could be dropped."""
+        """How often a key exceeded the limit on deltas, so that intermediate changes may have been dropped."""
 
     # ---- writing
 
     def add(self, obj: ObjectLike) -> None:
         """Queue an added object.
 
-        :param obj: its first state
+        :param obj: the initial state of the object
         """
         self.extend([Delta(DeltaType.ADDED, as_object(obj))])
 
     def update(self, obj: ObjectLike) -> None:
         """Queue a changed object.
 
-        :param obj: its new state
+        :param obj: the new state of the object
         """
         self.extend([Delta(DeltaType.UPDATED, as_object(obj))])
 
     def delete(self, obj: ObjectLike | Tombstone) -> None:
-        """Queue a deleted object. Ignored if its key is neither queued nor known.
+        """Queue the deletion of an object. The call is ignored if the key is neither queued nor in the `known` store.
 
-        :param obj: its final state, or a `Tombstone` if that is unknown
+        :param obj: the final state of the object, or a `Tombstone` if the final state is unknown
         """
         self.extend([Delta(DeltaType.DELETED, obj if isinstance(obj, Tombstone) else as_object(obj))])
 
@@ -158,7 +162,7 @@ class DeltaFIFO:
             return
         with self._condition:
             if not self._by_namespace and self._unlisted:
-                self._unlisted.clear()  # adding objects before the first list means that there will be none
+                self._unlisted.clear()  # as in client-go, if changes arrive before any list, do not wait for a list
             self._append_all(prepared)
             self._condition.notify_all()
 
@@ -170,10 +174,13 @@ class DeltaFIFO:
         namespace: str | None = None,
         keep: Iterable[ObjectKey] = (),
     ) -> None:
-        """Queue the changes that lead to exactly `objs`: tombstones for missing objects, then REPLACED in list order.
+        """Queue the changes that make the store match `objs`.
+
+        Tombstones are queued first, for the objects that are missing from `objs`. Then a REPLACED delta is queued for
+        each object, in list order.
 
         :param objs: the complete list; if a key occurs twice, the last object wins
-        :param resource_version: not used; accepted because this is a `Sink`
+        :param resource_version: ignored; accepted only because the `Sink` protocol requires it
         :param namespace: replace only the objects of this namespace
         :param keep: keys of objects that exist but could not be decoded; they are neither deleted nor changed
         """
@@ -186,8 +193,8 @@ class DeltaFIFO:
             tombstones = self._missing(listed, kept, namespace)
             self._append_all([Delta(_DELETED, tombstone) for tombstone in tombstones])
             if self._items:
-                self._append_all(listed.values())  # type: ignore[arg-type]  # single deltas
-            else:  # as for a first list; a copy would need as much memory again
+                self._append_all(listed.values())  # type: ignore[arg-type]  # the values are single deltas, not lists
+            else:  # the queue is empty, as before a first list; reuse the dict, because a copy would double the memory
                 self._items = listed
                 self._queue.extend(listed)
             if covered := {source for source in self._unlisted if namespace in (None, source)}:
@@ -199,7 +206,7 @@ class DeltaFIFO:
             self._condition.notify_all()
 
     def resync(self) -> None:
-        """Queue SYNC for every known object that has no pending changes."""
+        """Queue a SYNC delta for every object in the `known` store that has no pending changes."""
         if self._known is None:
             return
         with self._condition:
@@ -210,13 +217,13 @@ class DeltaFIFO:
             self._condition.notify_all()
 
     def close(self) -> None:
-        """Close the queue: `pop` raises `FIFOClosed` once it is empty."""
+        """Close the queue. `pop` raises `FIFOClosed` as soon as the queue is empty."""
         with self._condition:
             self._closed = True
             self._condition.notify_all()
 
     def interrupt(self) -> None:
-        """Make the `pop` that is waiting, or the next one that would wait, raise `Timeout` early."""
+        """Make a waiting `pop` raise `Timeout` now. If no `pop` is waiting, the next call that would wait raises."""
         with self._condition:
             self._interrupted = True
             self._condition.notify_all()
@@ -227,7 +234,7 @@ class DeltaFIFO:
         """Wait for the oldest entry, process it while holding the queue's lock, and return it.
 
         :param process: called as ``process(deltas, is_initial)``; `is_initial` is True for entries of the first list.
-            It may add to the queue. Its exceptions are propagated, and the deltas are lost then.
+            It may add to the queue. If it raises, the exception is propagated and the deltas are lost.
         :param timeout: seconds to wait in total; None for no limit
         :raises FIFOClosed: the queue is closed and empty
         :raises Timeout: no entry arrived in time
@@ -245,9 +252,10 @@ class DeltaFIFO:
     def pop_batch(
         self, process: Callable[[Sequence[Deltas], bool], object], limit: int = 1000, timeout: float | None = None
     ) -> int:
-        """Like `pop`, for up to `limit` entries in one call of `process`. Waits for the first entry only.
+        """Like `pop`, but pass up to `limit` entries to one call of `process`. Return the number of entries.
 
-        A batch never extends beyond the end of the first list. Returns the number of entries.
+        The call waits only for the first entry. A batch ends at the last entry of the first list, so that it does not
+        include later entries.
 
         :param process: called as ``process(entries, is_initial)``
         :param limit: the maximum number of entries
@@ -256,7 +264,7 @@ class DeltaFIFO:
         with self._condition:
             self._wait(timeout)
             is_initial = not self.has_synced()
-            # so that later changes are not treated as part of the first list
+            # End the batch at the last entry of the first list, so that later changes are not reported as initial.
             batch = self._take(min(limit, self._initial) if self._initial else limit)
             self._processing = True
             try:
@@ -267,14 +275,14 @@ class DeltaFIFO:
             return len(batch)
 
     def has_synced(self) -> bool:
-        """Whether the first list has been processed completely."""
+        """Return whether the first list has been processed completely."""
         with self._condition:
             return not self._unlisted and not self._initial
 
     def outcome(self, namespace: str | None = None) -> list[Object]:
-        """Return the objects that the store will have when the queue is empty.
+        """Return the objects that the store will contain once all queued changes have been processed.
 
-        :param namespace: only those of this namespace
+        :param namespace: return only the objects of this namespace
         """
         with self._condition:
             known = self._known
@@ -288,7 +296,7 @@ class DeltaFIFO:
         with self._condition:
             return len(self._items)
 
-    # ---- inside
+    # ---- internal
 
     def _transform_list(self, objs: Iterable[Object], kept: set[ObjectKey]) -> list[Object]:
         listed = []
@@ -346,7 +354,7 @@ class DeltaFIFO:
         if delta.type is not _DELETED or queued[-1].type is not _DELETED:
             queued.append(delta)
         elif isinstance(queued[-1].object, Tombstone):
-            queued[-1] = delta  # an observed delete has the final state, a tombstone may not
+            queued[-1] = delta  # prefer an observed deletion, which has the final state, to a tombstone, which may not
         if len(queued) > _MOST_DELTAS:
             self.overflows += 1
             _shorten(queued)
@@ -384,14 +392,15 @@ class DeltaFIFO:
         items, queue = self._items, self._queue
         taken = [items.pop(queue.popleft()) for _ in range(min(limit, len(queue)))]
         if not items:
-            items.clear()  # a dict keeps the memory for all keys that it ever had, such as those of the first list
+            items.clear()  # release memory: after `pop`, a dict stays as large as it was, as during the first list
         return [(queued,) if isinstance(queued, Delta) else tuple(queued) for queued in taken]
 
 
 def _shorten(deltas: list[Delta]) -> None:
-    """Drop the changes of an object that its last delta supersedes, because there are too many.
+    """Shorten the deltas of a key that has too many, by dropping the changes that the last delta supersedes.
 
-    If only the delete of an object remains, and it follows the delete of another object, it is dropped too.
+    An object may have been created and deleted while its deltas were queued, so that only its deletion remains. If that
+    deletion directly follows the deletion of an earlier object with the same key, it is redundant and is dropped too.
     """
     last = deltas[-1]
     if not isinstance(last.object, Object) or not last.object.uid or last.type not in (*_CHANGES, _DELETED):

@@ -20,9 +20,11 @@ class EventType(Enum):
 class Reason(Enum):
     """Why an event is delivered.
 
-    WATCH: the change was received on the watch. INITIAL: the object is part of the first list, or of the replay to a
-    handler that was added later. RELIST: found by comparing a new list with the cache. RESYNC: repeated periodically.
-    MERGED: an update that stands for several, because the informer or the handler was too slow.
+    - WATCH: the change was received on the watch.
+    - INITIAL: the object is part of the first list, or was already cached when the handler was added.
+    - RELIST: the change was found by comparing a new list with the cache.
+    - RESYNC: the object has not changed, and is delivered again by a periodic resync.
+    - MERGED: the update combines several updates, because the informer or the handler could not keep up.
     """
 
     WATCH = "watch"
@@ -35,9 +37,9 @@ class Reason(Enum):
 class Event(msgspec.Struct, frozen=True, gc=False):
     """One change to one object.
 
-    An ADD has `new`, an UPDATE has `old` and `new`, and a DELETE has `old`: the final state as sent by the server, or
-    the last known state if `final_state_unknown` is set. `held` is the cached object before a DELETE, which may differ
-    from the final state.
+    An ADD has `new`, an UPDATE has `old` and `new`, and a DELETE has `old`. For a DELETE, `old` is the final state that
+    the server sent, or the last known state if `final_state_unknown` is set. A DELETE also has `held`, the object that
+    was in the cache before the deletion, which may differ from the final state.
     """
 
     type: EventType
@@ -50,4 +52,4 @@ class Event(msgspec.Struct, frozen=True, gc=False):
     @property
     def object(self) -> Object:
         """The object that the event is about: `new`, or `old` for a DELETE."""
-        return self.old if self.new is None else self.new  # type: ignore[return-value]  # it has at least one
+        return self.old if self.new is None else self.new  # type: ignore[return-value]  # `old` or `new` is always set

@@ -71,7 +71,7 @@ class _Key(NamedTuple):
 class SharedInformerFactory:
     """Creates informers and shares them, like client-go's ``DynamicSharedInformerFactory``.
 
-    Thread-safe. As a context manager, it starts and stops them.
+    The factory is thread-safe. Used as a context manager, it starts the informers on entry and stops them on exit.
 
     >>> from pysedna.testing import FakeClient
     >>> client = FakeClient({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "shop", "name": "a"}})
@@ -82,14 +82,15 @@ class SharedInformerFactory:
     'a'
 
     :param client: a `Client`; the factory does not close it
-    :param namespace: the default for informers of namespaced kinds: one, several, or None for all
-    :param label_selector: the default for informers, such as ``"app=web"``
-    :param field_selector: the default for informers, such as ``"spec.nodeName=edge-1"``
+    :param namespace: the default namespace for informers of namespaced kinds: one name, several names, or None for all
+        namespaces
+    :param label_selector: the default label selector for informers, such as ``"app=web"``
+    :param field_selector: the default field selector for informers, such as ``"spec.nodeName=edge-1"``
     :param resync: seconds after which handlers receive every object again, unless they set their own period; 0 for
         never
-    :param metrics: exports the status, such as `informers.metrics.PrometheusInformerMetrics`
+    :param metrics: exports the status of the informers; for example, an `informers.metrics.PrometheusInformerMetrics`
     :param reflector_config: page size, watch timeouts and backoff
-    :param clock: measures resyncs and waits; for tests
+    :param clock: the clock for resync periods and waits; for tests
     """
 
     @checked
@@ -137,21 +138,26 @@ class SharedInformerFactory:
         indexers: Mapping[str, IndexFunction] | None = None,
         variant: str = "",
     ) -> SharedInformer:
-        """Return the informer for this kind and scope. It is created on the first call, and started if the factory is.
+        """Return the shared informer for this kind and scope, creating it on the first call.
 
-        Does no I/O. A class and its pair share an informer, which holds `Object`s; `lister` returns models.
+        If the factory has been started, a new informer is started immediately. This method does no I/O.
 
-        :param api_version: a model class or a pair; or an API version such as "apps/v1", followed by `kind`
-        :param kind: such as "Deployment"; omitted after a class or a pair
-        :param namespace: one, several (one watch each, into one cache), or None for all; by default the factory's
-        :param label_selector: replaces the factory's; None for all objects
-        :param field_selector: replaces the factory's; None for all objects
+        A model class and its ``(api_version, kind)`` pair give the same informer, whose cache holds `Object` instances.
+        To read instances of the model class, use `lister`.
+
+        :param api_version: a model class, an ``(api_version, kind)`` pair, or an API version such as "apps/v1"
+        :param kind: the kind, such as "Deployment". Omit it if `api_version` is a class or a pair.
+        :param namespace: one namespace, several namespaces (each has its own watch, and all share one cache), or None
+            for all namespaces. Defaults to the factory's namespace.
+        :param label_selector: overrides the factory's label selector; None selects all objects
+        :param field_selector: overrides the factory's field selector; None selects all objects
         :param metadata_only: request only the metadata of the objects
         :param managed_fields: keep metadata.managedFields, even if the client drops them
-        :param transform: applied to each object before it is cached; must be fast and keep the key
-        :param indexers: index functions by name; an existing informer gets those that it lacks
-        :param variant: share the informer only with callers that give the same name, to keep a transform from others
-        :raises ValueError: the informer exists with another transform
+        :param transform: applied to each object before it is cached; must be fast and must not change the key
+        :param indexers: index functions by name. If the informer already exists, the missing indexes are added to it.
+        :param variant: a name that keeps this informer separate. Only callers that pass the same name share the
+            informer, so that its transform does not affect other callers.
+        :raises ValueError: the informer already exists with a different transform
         :raises SelectorError: a selector is invalid
         :raises InformerStopped: the factory was stopped
         """
@@ -177,7 +183,7 @@ class SharedInformerFactory:
                 raise InformerStopped(f"cannot create an informer for {kind}: the factory was stopped")
             informer = self._make(key, transform, indexers)
             self._informers[key] = informer
-            if self._must_be_current:  # its first list must not be a stale one
+            if self._must_be_current:  # after `catch_up` or `confirm`, a new informer must not start from a stale list
                 informer.catch_up()
             if self._started:
                 informer.start()
@@ -185,9 +191,11 @@ class SharedInformerFactory:
 
     @checked
     def lister(self, model: type[ModelT]) -> Lister[ModelT]:
-        """Return a lister of models, on the informer for their kind in the factory's scope; see `Lister.typed`.
+        """Return a lister that returns instances of `model`; see `Lister.typed`.
 
-        :param model: a class that stands for a kind; see `kind_of`
+        The lister reads from the informer for the model's kind, with the factory's default namespace and selectors.
+
+        :param model: a model class that declares its kind; see `kind_of`
         :raises InformerStopped: the factory was stopped
         """
         return self.informer(model).lister.typed(model)
@@ -198,7 +206,9 @@ class SharedInformerFactory:
             return [*self._informers.values()]
 
     def start(self) -> None:
-        """Start all informers created so far; later ones start when they are created. Idempotent; does not block.
+        """Start all informers created so far. Informers that are created later start immediately.
+
+        The call is idempotent and does not block.
 
         :raises InformerStopped: the factory was stopped
         """
@@ -217,9 +227,10 @@ class SharedInformerFactory:
                 informer.catch_up()
 
     def confirm(self) -> bool:
-        """Call `SharedInformer.confirm` for all informers, and `catch_up` for those that it fails for. Blocks.
+        """Call `SharedInformer.confirm` on all informers, and `catch_up` on each informer that could not be confirmed.
 
-        Informers that are created later catch up too. Returns whether all existing ones were confirmed.
+        The call blocks. It returns whether all existing informers were confirmed. For informers that are created later,
+        `catch_up` is called on creation.
 
         :raises InformerStopped: the factory was stopped
         """
@@ -234,8 +245,8 @@ class SharedInformerFactory:
         """Wait until all informers created so far have synced.
 
         :param timeout: seconds to wait in total; None for no limit
-        :raises SyncError: names each informer that has not synced, and why; a `SyncTimeout` if they only ran out of
-            time
+        :raises SyncError: an informer has not synced. The message names each such informer and the reason. The error
+            is a `SyncTimeout` if the timeout was the only cause.
         """
         wait_for_sync(*self.informers(), timeout=timeout)
 
@@ -263,7 +274,7 @@ class SharedInformerFactory:
     ) -> None:
         self.stop()
 
-    # ---- inside
+    # ---- internal
 
     def _make(
         self, key: _Key, transform: Transform | None, indexers: Mapping[str, IndexFunction] | None

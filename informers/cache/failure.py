@@ -1,8 +1,8 @@
 """`classify`: maps the errors of list and watch requests to the kinds of failure that a reflector distinguishes.
 
-API servers of different versions report the same problem differently: a version that is too old is a 410 with reason
-Expired or Gone, and a version that is too new is a cause, a reason, or only a phrase in the message. All of these are
-known here and nowhere else. No I/O.
+API servers of different versions report the same problem in different ways. A resourceVersion that is too old causes a
+410 whose reason is either Expired or Gone. A resourceVersion that is too new is reported as a cause, as a reason, or
+only as a phrase in the message. This module is the only place that handles these variants. It does no I/O.
 """
 
 from __future__ import annotations
@@ -36,11 +36,11 @@ class FailureKind(Enum):
     NOT_FOUND = "not found"  # the server does not serve the kind
     SCOPE = "scope"  # a cluster-scoped kind was requested in a namespace
     REFUSED = "refused"  # nothing listens at the address, or its name cannot be resolved
-    TLS = "tls"  # the handshake failed, usually until a certificate is replaced
+    TLS = "tls"  # the TLS handshake failed, and usually keeps failing until a certificate is replaced
     CONNECTION = "connection"  # the connection could not be established, or was lost
     SHORT = "short"  # a watch ended immediately
     SILENT = "silent"  # a watch received nothing for too long
-    STALE = "stale"  # a response was older than a previous one
+    STALE = "stale"  # a list had an older resourceVersion than an earlier response
     OTHER = "other"
 
     @property
@@ -67,7 +67,7 @@ class FailureKind(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """A classified error. It does not keep the exception, whose traceback would keep the response in memory."""
+    """A classified error. The exception is not stored, because its traceback would keep the response in memory."""
 
     kind: FailureKind
     message: str
@@ -92,7 +92,7 @@ def classify(error: BaseException) -> Failure:
         return Failure(FailureKind.SCOPE, str(error))
     if not isinstance(error, ApiError | TransportError):
         return Failure(FailureKind.OTHER, describe_exception(error))
-    # A connection fails for every kind alike, so the message does not name the request.
+    # A connection failure affects the requests for all kinds alike, so its message leaves out the verb and resource.
     message = redact(error.message if isinstance(error, TransportError) else str(error)) or type(error).__name__
     if isinstance(error, KindNotFoundError):
         return Failure(FailureKind.NOT_FOUND, message)
@@ -112,7 +112,7 @@ _BY_REASON = {
     "ServiceUnavailable": FailureKind.UNAVAILABLE,
     "Unauthorized": FailureKind.UNAUTHORIZED,
     "Forbidden": FailureKind.FORBIDDEN,
-    "NotFound": FailureKind.UNAVAILABLE,  # only a KindNotFoundError means that the kind does not exist
+    "NotFound": FailureKind.UNAVAILABLE,  # a plain 404 does not prove that the kind is missing; KindNotFoundError does
     "BadRequest": FailureKind.UNSUPPORTED,
     "Invalid": FailureKind.UNSUPPORTED,
     "MethodNotAllowed": FailureKind.UNSUPPORTED,

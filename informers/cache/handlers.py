@@ -1,8 +1,9 @@
 """`Delivery`: an event handler, its pending events, and the thread that delivers them.
 
-Each handler has its own thread, so that a slow one blocks neither the cache nor other handlers. Events arrive in
-batches and are delivered one by one. An exception is logged and counted, and affects only its own event. Filters also
-run here, based on what the handler has seen. Only the informer holds a `Delivery`; users get a `Registration`.
+Each handler has its own thread, so that a slow handler blocks neither the cache nor other handlers. Events arrive in
+batches and are delivered one by one. If the handler raises an exception, the exception is logged and counted, and
+delivery continues with the next event. A handler's filter also runs on that thread, and is applied to the object states
+that the handler has seen. Only the informer holds a `Delivery`; users get a `Registration`.
 """
 
 from __future__ import annotations
@@ -25,9 +26,10 @@ _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 
 OTHER_HANDLERS_TIMEOUT = 1.0
-"""Seconds that a handler waits for other handlers to end, because they may be waiting for it."""
+"""The most seconds that a handler waits for other handlers to finish. A limit is needed to prevent a deadlock."""
 
-# The most events that a handler thread takes at once. They cannot be merged, so a low `max_pending` means fewer.
+# The maximum number of events that a handler thread takes from its queue at once. Events that were taken can no longer
+# be merged, so the thread takes fewer if `max_pending` is low.
 _CHUNK = 64
 
 
@@ -56,7 +58,10 @@ class EventHandler:
         return ",".join(dict.fromkeys(_name(function) for function in functions if function is not None))
 
     def apply_filter(self, event: Event) -> Event | None:
-        """Apply the filter: an object that starts to match is an ADD, one that no longer matches is a DELETE."""
+        """Return the event as the handler should see it, or None if the filter excludes it.
+
+        An update becomes an ADD if the object starts to match the filter, and a DELETE if it no longer matches.
+        """
         if self.filter is None:
             return event
         if event.type is EventType.UPDATE:
@@ -68,7 +73,7 @@ class EventHandler:
             if before:
                 return Event(EventType.DELETE, event.old, None, event.reason, False, event.old)
             return Event(EventType.ADD, None, event.new, event.reason) if after else None
-        # For a delete, the last state that the handler saw decides; the final state may differ.
+        # For a deletion, filter on the last state that the handler saw, because the final state may match differently.
         shown = event.held if event.held is not None else event.object
         return event if self._accepts(shown) else None
 
@@ -76,7 +81,7 @@ class EventHandler:
         return self.filter is None or not_coroutine(self.filter(obj), "filter")
 
     def deliver(self, event: Event, failed: Callable[[Event, BaseException], object]) -> None:
-        """Filter an event and call the functions for it. Each exception is passed to `failed`."""
+        """Filter an event and pass it to the handler's functions. Each exception is passed to `failed`."""
         if self.filter is not None:
             try:
                 shown = self.apply_filter(event)
@@ -95,7 +100,7 @@ class EventHandler:
                     not_coroutine(self.on_add(event.new, event.reason is Reason.INITIAL), "on_add")  # type: ignore[arg-type]
             elif self.on_delete is not None:
                 not_coroutine(self.on_delete(event.old, event.final_state_unknown), "on_delete")  # type: ignore[arg-type]
-        except BaseException as error:  # noqa: BLE001 - as above; includes SystemExit, which would end this thread
+        except BaseException as error:  # noqa: BLE001 - user code; even SystemExit must not end this thread
             failed(event, error)
         if self.on_event is not None:
             try:
@@ -109,7 +114,7 @@ class _HandlerThread(threading.Thread):
 
 
 def in_handler() -> bool:
-    """Whether the current thread is running a handler, of any informer."""
+    """Return whether the current thread is the handler thread of any informer."""
     return isinstance(threading.current_thread(), _HandlerThread)
 
 
@@ -131,9 +136,9 @@ class HandlerStatistics:
 
 
 class Registration:
-    """One handler of one informer. Returned by `SharedInformer.add_event_handler`. Thread-safe.
+    """A handle for a handler that was added to an informer with `SharedInformer.add_event_handler`. Thread-safe.
 
-    :param delivery: the informer's side of the handler
+    :param delivery: the internal object that queues and delivers the handler's events
     :param on_remove: tells the informer that `remove` was called
     """
 
@@ -142,11 +147,11 @@ class Registration:
         self._on_remove = on_remove
 
     def has_synced(self) -> bool:
-        """Whether the informer has synced and this handler has processed all initial events."""
+        """Return whether the informer has synced and this handler has processed all initial events."""
         return self._delivery.has_synced()
 
     def wait_for_sync(self, timeout: float | None = None) -> None:
-        """Wait for `has_synced`.
+        """Wait until `has_synced` returns True.
 
         :param timeout: seconds to wait in total; None for no limit
         :raises SyncTimeout: the time ran out
@@ -158,8 +163,8 @@ class Registration:
     def remove(self, wait: bool = False) -> None:
         """Remove this handler. Its pending events are dropped; a running call is not interrupted. Idempotent.
 
-        :param wait: return only when that call has finished. The handler itself does not wait, and another handler at
-            most a second, because the running call may be waiting for it.
+        :param wait: wait until the running call has finished. If a handler removes itself, it does not wait. If it
+            removes another handler, it waits at most a second, because the two handlers could otherwise deadlock.
         """
         self._on_remove(self._delivery)
         self._delivery.request_stop("it was removed")
@@ -167,8 +172,9 @@ class Registration:
             self._delivery.join(OTHER_HANDLERS_TIMEOUT if in_handler() else None)
 
     def statistics(self) -> HandlerStatistics:
-        """Return the current counters. `delivered` includes filtered events; `failed` counts calls that raised an
-        exception.
+        """Return the current counters of this handler.
+
+        `delivered` includes the events that the filter excluded. `failed` counts the calls that raised an exception.
         """
         return self._delivery.statistics()
 
@@ -177,9 +183,10 @@ class Delivery:
     """Queues the events of one handler, and delivers them on its thread. Thread-safe.
 
     :param handler: the functions to call
-    :param name: for messages and the thread
+    :param name: the name of the handler in messages and in the name of its thread
     :param resync: seconds between resyncs; 0 for never
-    :param max_pending: if more events are waiting, those of the same object are merged; None for never
+    :param max_pending: if more than this many events are waiting, events of the same object are merged. None disables
+        merging.
     :param clock: measures the timeout of `wait_for_sync`
     :raises ValueError: `max_pending` is less than 1
     """
@@ -210,7 +217,7 @@ class Delivery:
     # ---- for the registration
 
     def has_synced(self) -> bool:
-        """Whether the informer has synced and this handler has processed all initial events."""
+        """Return whether the informer has synced and this handler has processed all initial events."""
         return self._synced
 
     def wait_for_sync(self, timeout: float | None) -> None:
@@ -244,7 +251,7 @@ class Delivery:
     def offer(self, batch: Batch) -> None:
         """Queue a batch of events. Never blocks on the handler.
 
-        :param batch: shared with the informer's other handlers
+        :param batch: the events; the same batch is shared with the informer's other handlers
         """
         with self._condition:
             if not self._stop_reason:
@@ -254,7 +261,7 @@ class Delivery:
                 self._condition.notify_all()
 
     def mark_gap(self) -> None:
-        """Record that changes may have happened for which there will be no event."""
+        """Record that the handler may have missed changes, so that its `on_gap` function is called."""
         with self._condition:
             self._has_gap = True
             self._condition.notify_all()
@@ -273,13 +280,13 @@ class Delivery:
                 self._thread.start()
 
     def step(self) -> None:
-        """Deliver the pending events on the calling thread, instead of `start`."""
+        """Deliver the pending events on the calling thread. Use this method instead of `start`."""
         self._run(block=False)
 
     def request_stop(self, reason: str) -> None:
         """Drop pending events and let the thread end after the current call.
 
-        :param reason: for the error of `wait_for_sync`
+        :param reason: the explanation to include in the error that `wait_for_sync` raises
         """
         with self._condition:
             self._stop_reason = self._stop_reason or reason
@@ -287,9 +294,9 @@ class Delivery:
             self._condition.notify_all()
 
     def disown(self, reason: str) -> None:
-        """Like `request_stop`, in a forked child.
+        """Stop the delivery in a forked child process. Like `request_stop`, but first replace the inherited lock.
 
-        :param reason: for the error of `wait_for_sync`
+        :param reason: the explanation to include in the error that `wait_for_sync` raises
         """
         self._condition = threading.Condition()
         self._synced = False
@@ -329,12 +336,13 @@ class Delivery:
                     return
                 events = self._pending.take(self._chunk)
                 self._in_flight = len(events)
-                if reports_gap := self._has_gap and not self._pending:  # once per backlog, not once per merge
+                # Call `on_gap` once, when the backlog is cleared, instead of after every merge.
+                if reports_gap := self._has_gap and not self._pending:
                     self._has_gap = False
             for event in events:
                 if self._stop_reason:
-                    return  # type: ignore[unreachable]  # another thread sets it
-                if not isinstance(event, Event):  # SYNCED
+                    return  # type: ignore[unreachable]  # another thread may have set `_stop_reason`
+                if not isinstance(event, Event):  # the SYNCED marker
                     self._set_synced()
                 else:
                     self._delivered += 1

@@ -1,8 +1,9 @@
 """`Indexer`: the thread-safe store of an informer, with indexes.
 
-Like client-go's thread-safe store, with two differences. An index function that raises never leaves the store partially
-changed: the error is raised before any change, or reported, and the object is missing from that index. And the index
-remembers the values of each object, so a function that returns other values later cannot leave stale entries.
+The store is like client-go's thread-safe store, with two differences. First, an index function that raises never leaves
+the store partially changed. Either the exception is propagated before anything changes, or it is reported to a callback
+and the object is left out of that index. Second, each index remembers the values of every object, so an index function
+that later returns different values for the same object cannot leave stale entries.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ NAMESPACE_INDEX = "namespace"
 IndexFunction = Callable[[Object], Iterable[str]]
 IndexErrorHook = Callable[[str, ObjectKey, BaseException], None]
 Change = tuple[ObjectKey, Object | None]
-# Aliases, because inside the class `list` is a method.
+# These aliases are needed because inside `Indexer` and `Lister` the name `list` refers to a method.
 Objects = list[Object]
 Keys = list[ObjectKey]
 Strings = list[str]
@@ -43,7 +44,7 @@ class Keyed(Protocol):
 
 
 def namespace_index(obj: Object) -> Sequence[str]:
-    """Index function of `NAMESPACE_INDEX`. Cluster-scoped objects have the value ""."""
+    """Return the namespace of `obj`, or "" if it is cluster-scoped. This is the function of `NAMESPACE_INDEX`."""
     return (obj.key.namespace,)
 
 
@@ -55,12 +56,15 @@ class _Index:
     def __init__(self, name: str, fn: IndexFunction) -> None:
         self.name = name
         self.fn = fn
-        # Dicts used as ordered sets: smaller than sets, and lookups return a stable order.
+        # The inner dicts are used as ordered sets. They are smaller than sets, and give lookups a stable order.
         self.entries: defaultdict[str, dict[ObjectKey, None]] = defaultdict(dict)
         self.values: dict[ObjectKey, tuple[str, ...]] = {}
 
     def apply(self, changes: Sequence[Change], column: Columns, olds: Sequence[Object | None]) -> None:
-        """Apply changes. For each of them, `column` has the values and `olds` the object that was stored before."""
+        """Update the index for `changes`.
+
+        `column` and `olds` have one item per change: the new index values, and the object that was stored before.
+        """
         for (key, _), values in zip(changes, column, strict=True):
             before = self.values.get(key, ())
             if values != before:
@@ -71,11 +75,14 @@ class _Index:
                     del self.values[key]
 
     def known_values(self, changes: Sequence[Change]) -> list[tuple[str, ...] | None]:
-        """Return the column that `apply` needs, with None where the index function has to be called."""
+        """Return a `column` for `apply`, with None for each change whose values the index function must compute."""
         return [() if obj is None else None for _, obj in changes]
 
     def compute(self, obj: Object) -> tuple[str, ...]:
-        """Return the values of an object. Raises what the function raises, and TypeError if they are not strings."""
+        """Return the index values of an object.
+
+        Exceptions of the index function are propagated. Raises TypeError if the values are not strings.
+        """
         values = self.fn(obj)
         if isinstance(values, str):
             raise TypeError(f"index function {self.name!r} returned a string, expected an iterable of strings")
@@ -96,8 +103,9 @@ class _Index:
 
 
 class _NamespaceIndex(_Index):
-    """The index for `namespace_index`. The key has the value, so nothing needs to be remembered and values never
-    change.
+    """An optimized index for `namespace_index`.
+
+    The namespace is part of the key and never changes, so this index does not store the values of each object.
     """
 
     __slots__ = ()
@@ -121,12 +129,13 @@ def _index(name: str, fn: IndexFunction) -> _Index:
 class Indexer:
     """A thread-safe store of objects by key, with any number of indexes, like client-go's ``cache.Indexer``.
 
-    Objects are shared, not copied. A value that is not an `Object` raises TypeError, and exceptions of index functions
-    are propagated, both before anything has changed. The store of an informer is read through its `Lister`.
+    Objects are shared, not copied. Storing a value that is not an `Object` raises TypeError, and exceptions of index
+    functions are propagated. In both cases the store is left unchanged. To read the store of an informer, use the
+    informer's `Lister`.
 
-    :param indexers: index functions by name; each returns the strings under which an object is found
-    :param on_index_error: receives the index name, the key and the exception of an index function, which is then not
-        propagated; the object is stored, but missing from that index
+    :param indexers: index functions by name; each returns the strings under which an object is indexed
+    :param on_index_error: called with the index name, the key and the exception when an index function raises. If this
+        callback is given, the exception is not propagated, and the object is stored but left out of that index.
     """
 
     @checked
@@ -151,9 +160,9 @@ class Indexer:
     # ---- writing
 
     def add(self, obj: ObjectLike) -> None:
-        """Store an object, replacing the one with the same key.
+        """Store an object, replacing any object with the same key.
 
-        :param obj: its version becomes `resource_version`
+        :param obj: the object. Its resourceVersion becomes the `resource_version` of the store.
         """
         obj = as_object(obj)
         self.apply([(obj.key, obj)])
@@ -194,7 +203,7 @@ class Indexer:
     def replace(
         self, objs: Iterable[ObjectLike], resource_version: str = "", *, keep: Iterable[ObjectKey] = ()
     ) -> None:
-        """Replace the whole content in one atomic step.
+        """Replace all objects in the store in one atomic step.
 
         :param objs: the complete list; if a key occurs twice, the last object wins
         :param resource_version: the version of the list
@@ -209,9 +218,11 @@ class Indexer:
             self._items, self._indices, self._version = items, indices, resource_version
 
     def disown(self, message: str) -> None:
-        """In a forked child, make reads raise `InformerInherited`: the content is frozen, and may be half updated.
+        """Make all further reads raise `InformerInherited`. Called in a forked child process.
 
-        :param message: the text of that error
+        In the child, the store is no longer updated, and the fork may have happened in the middle of an update.
+
+        :param message: the message of the `InformerInherited` error
         """
         self._lock = threading.RLock()
         self._disowned = message
@@ -250,16 +261,16 @@ class Indexer:
 
     @checked
     def add_index(self, name: str, fn: IndexFunction) -> None:
-        """Add an index, including the objects already stored.
+        """Add an index, and index the objects that are already stored.
 
-        :param name: what `by_index` is called with
-        :param fn: returns the strings under which an object is found; runs while the store is locked
-        :raises ValueError: the name is taken
+        :param name: the name of the index, to pass to `by_index`
+        :param fn: returns the strings under which an object is indexed; runs while the store is locked
+        :raises ValueError: an index with this name already exists
         """
         with self._lock:
             if name in self._indices:
                 raise ValueError(f"index {name!r} already exists")
-            # A new dict, because other threads may be iterating over the current one.
+            # Build a new dict, because other threads may be iterating over the current dict.
             self._indices = {**self._indices, name: self._build_index(name, fn, self._items)}
 
     def index_names(self) -> Strings:
@@ -270,7 +281,7 @@ class Indexer:
         """Return the objects for which the index function returns `value`.
 
         :param name: the name of the index
-        :param value: compared for equality
+        :param value: the index value to look up, which must match exactly
         :raises UnknownIndex: there is no such index
         """
         with self._lock:
@@ -281,7 +292,7 @@ class Indexer:
         """Return the sorted keys of the objects for which the index function returns `value`.
 
         :param name: the name of the index
-        :param value: compared for equality
+        :param value: the index value to look up, which must match exactly
         :raises UnknownIndex: there is no such index
         """
         with self._lock:
@@ -296,7 +307,7 @@ class Indexer:
         with self._lock:
             return [*self._index(name).entries]
 
-    # ---- inside
+    # ---- internal
 
     def _check_owned(self) -> None:
         if self._disowned:
@@ -317,13 +328,13 @@ class Indexer:
         return index
 
     def _column(self, index: _Index, changes: Sequence[Change]) -> Columns:
-        """Return the index values of several objects."""
+        """Return the index values for each change, calling the index function where necessary."""
         column = index.known_values(changes)
         for at, values in enumerate(column):
             if values is None:
                 key, obj = changes[at]
                 try:
-                    column[at] = index.compute(obj)  # type: ignore[arg-type]  # the values of a removal are known
+                    column[at] = index.compute(obj)  # type: ignore[arg-type]  # `obj` is not None: removals are skipped
                 except BaseException as error:
                     if self._on_index_error is None:
                         raise
@@ -353,19 +364,20 @@ class FieldIndex:
 
 @checked
 def field_index(path: str | Sequence[str]) -> IndexFunction:
-    """Return an index function for the string in a field: ``field_index("spec.nodeName")``.
+    """Return an index function that indexes objects by a string field, such as ``field_index("spec.nodeName")``.
 
-    It is several times faster than a function that reads ``obj["spec"]``, which decodes the whole spec. If the field
-    has a list of strings, the object is indexed under each of them; if it is missing or null, the object is not in the
-    index. Any other value raises MalformedObjectError, which an informer counts and reports.
+    The returned function is several times faster than a function that reads ``obj["spec"]``, which decodes the whole
+    spec. If the field holds a list of strings, the object is indexed under each string. If the field is missing or
+    null, the object is left out of the index. Any other value raises MalformedObjectError, which an informer counts and
+    reports.
 
     >>> pod = Object.from_dict({"metadata": {"name": "a"}, "spec": {"nodeName": "edge-1"}})
     >>> field_index("spec.nodeName")(pod)
     ('edge-1',)
 
-    :param path: the names from the outermost one, joined by dots; or a sequence, for names that contain dots, such as
-        ``("metadata", "labels", "app.kubernetes.io/name")``
-    :raises ValueError: the path or one of its names is empty, or it is written with brackets or slashes
+    :param path: the field names joined by dots, starting at the top level. If a name contains dots, pass a sequence
+        instead, such as ``("metadata", "labels", "app.kubernetes.io/name")``.
+    :raises ValueError: the path or one of its names is empty, or the path is written with brackets or slashes
     """
     names = split_path(path) if isinstance(path, str) else tuple(path)
     if not names or not all(names):

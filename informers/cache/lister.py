@@ -20,9 +20,9 @@ T = TypeVar("T")
 
 
 class Lister(Generic[ModelT]):
-    """Reads a cache, like the listers of client-go. Usually ``informer.lister``. Thread-safe.
+    """Reads a cache, like the listers of client-go. Usually obtained as ``informer.lister``. Thread-safe.
 
-    No method contacts the server, so results may lag behind it. Objects are shared and immutable.
+    No method contacts the server, so results may be out of date. The returned objects are shared and immutable.
 
     >>> indexer = Indexer()
     >>> indexer.add(Object.from_dict({"metadata": {"namespace": "shop", "name": "a", "labels": {"app": "web"}}}))
@@ -52,19 +52,19 @@ class Lister(Generic[ModelT]):
 
     @checked
     def typed(self, model: type[T]) -> Lister[T]:
-        """Return a lister of the same cache that returns models. Each read decodes new ones, which may be changed.
+        """Return a lister of the same cache that returns instances of `model`.
 
-        Its methods raise `MalformedObjectError` if an object does not match the class, and TypeError if the class
-        declares another kind.
+        Each read decodes new instances, so the caller may modify them. The methods of the returned lister raise
+        `MalformedObjectError` if an object does not match the class, and TypeError if the class declares another kind.
 
-        :param model: see `Object.decode`
+        :param model: the class to decode the objects into; see `Object.decode`
         """
         lister: Lister[Any] = copy.copy(self)
         lister._model = model
         return lister
 
     def with_observer(self, observer: Callable[[Objects], None]) -> Lister[ModelT]:
-        """Return a lister of the same cache that reports what is read through it.
+        """Return a lister of the same cache that passes the results of its reads to `observer`.
 
         :param observer: called with the objects that a read has found, before they are decoded
         """
@@ -86,14 +86,16 @@ class Lister(Generic[ModelT]):
     def list(self, *, selector: Labels = None, namespace: str | None = None) -> builtins.list[ModelT]:
         """Return the cached objects.
 
-        :param selector: only those whose labels match, such as ``"app=web"``; see `LabelSelector.of`
-        :param namespace: only those of this namespace; None for all
+        :param selector: return only the objects whose labels match, such as ``"app=web"``; see `LabelSelector.of`
+        :param namespace: return only the objects of this namespace; None for all namespaces
         :raises SelectorError: the selector is invalid
         """
         namespace = self._begin_read(namespace)
         objects = self._indexer.list() if namespace is None else self._indexer.by_index(NAMESPACE_INDEX, namespace)
-        wanted = LabelSelector.of(selector)
-        return self._decode(objects if wanted.empty else [obj for obj in objects if wanted.matches(obj.labels)])
+        label_selector = LabelSelector.of(selector)
+        return self._decode(
+            objects if label_selector.empty else [obj for obj in objects if label_selector.matches(obj.labels)]
+        )
 
     def keys(self) -> Keys:
         """Return the keys of all cached objects."""
@@ -101,11 +103,11 @@ class Lister(Generic[ModelT]):
         return self._indexer.keys()
 
     def by_index(self, name: str, value: str, *, namespace: str | None = None) -> builtins.list[ModelT]:
-        """Return the objects that an index has under one value.
+        """Return the objects for which an index function returned `value`.
 
         :param name: the name of the index
-        :param value: one of the strings that its function returns
-        :param namespace: only those of this namespace; None for all
+        :param value: the index value to look up, which is one of the strings that the index function returns
+        :param namespace: return only the objects of this namespace; None for all namespaces
         :raises UnknownIndex: there is no such index
         """
         expect(isinstance(value, str), "value", "a string, as the index function returns it", value)
@@ -136,13 +138,14 @@ class Lister(Generic[ModelT]):
     def _find(self, key: ObjectKey) -> Object | None:
         self._before_read(key.namespace)
         obj = self._indexer.get(key)
-        # A key of the wrong form finds nothing, and a controller would conclude that the object has been deleted.
+        # A key that wrongly has or lacks a namespace never matches. Raise an error instead of returning None, from
+        # which a controller would conclude that the object has been deleted.
         if obj is None and (namespaced := self._is_namespaced()) is not None:
             check_scope(key, "the object", namespaced=namespaced)
         return obj
 
     def _begin_read(self, namespace: str | None) -> str | None:
-        """Check the namespace of a read, and return it; None stands for all."""
+        """Validate and return the namespace that is about to be read. None stands for all namespaces."""
         namespace = as_namespace(namespace)
         self._before_read(namespace)
         if namespace is not None and self._is_namespaced() is False:
@@ -157,6 +160,6 @@ class Lister(Generic[ModelT]):
     def _as_model(self, obj: Object) -> Any:
         if self._model is Object:
             return obj
-        if (wanted := kind_name(self._model)) and (found := kind_name(obj)) not in ("", wanted):
-            raise TypeError(f"model: expected a class for {found}, got one for {wanted}")
+        if (declared := kind_name(self._model)) and (found := kind_name(obj)) not in ("", declared):
+            raise TypeError(f"model: expected a class for {found}, got one for {declared}")
         return obj.decode(self._model)

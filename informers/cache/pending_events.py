@@ -1,8 +1,9 @@
 """`Pending`: the events waiting for a handler, limited by merging events of the same object. No I/O.
 
-Up to `limit` events are kept separately. Beyond that, events of one object are merged into the first one's position. So
-the size is limited by the number of objects, producers never block, and the handler still sees a valid sequence for
-each uid: an add, updates, a delete. Merging stops when the handler has caught up.
+Up to `limit` events are queued unchanged. Beyond the limit, the events of each object are merged into one event, which
+keeps the queue position of the object's first event. As a result, the queue size is bounded by the number of objects,
+and producers never block. The handler still sees a valid sequence for each uid: an add, updates, and a delete. Merging
+stops when the handler has caught up.
 """
 
 from __future__ import annotations
@@ -41,14 +42,14 @@ def merge(first: Event, then: Event) -> Event | None:
             return Event(EventType.DELETE, then.old, None, reason, then.final_state_unknown, first.old)
         case EventType.DELETE, EventType.ADD:
             shown = first.old if first.held is None else first.held
-            # Equal: the same version came back, for example after the kind was missing for a while.
+            # If the same version reappeared, as after the kind was not served for a while, the two events cancel out.
             return None if shown == then.new else Event(EventType.UPDATE, shown, then.new, reason)
         case _:
             return then
 
 
 class Batch:
-    """Events for several handlers. What merging needs to know about them is computed only once."""
+    """A list of events that several handlers share. The data needed for merging is computed once for all handlers."""
 
     __slots__ = ("_first", "_identities", "events")
 
@@ -67,7 +68,7 @@ class Batch:
 
     @property
     def identities(self) -> list[Hashable]:
-        """The object that each event is about."""
+        """For each event, the key and uid of its object."""
         found = self._identities
         if found is None:
             found = self._identities = [_identity(event) for event in self.events]
@@ -83,11 +84,11 @@ class Pending:
     """A limited queue of events. Not thread-safe."""
 
     def __init__(self, limit: int | None) -> None:
-        """`limit` None means that events are never merged."""
+        """Create a queue that merges events when it exceeds `limit`. If `limit` is None, events are never merged."""
         self._limit = limit
         self._row: deque[Event | _Synced] = deque()
         self._merged: OrderedDict[Hashable, Event | _Synced] = OrderedDict()
-        self._only_first = True  # all queued events are from a first list
+        self._only_first = True  # whether all queued events are from a first list
         self.coalesced = 0
 
     def __len__(self) -> int:
@@ -100,7 +101,7 @@ class Pending:
             return
         row = self._row
         self._only_first = (self._only_first or not row) and batch.of_first_list
-        # A first list has nothing to merge, so it may exceed the limit.
+        # Each object occurs only once in a first list, so there is nothing to merge and the list may exceed the limit.
         if self._only_first or self._limit is None or len(row) + len(batch.events) <= self._limit:
             row.extend(batch.events)
             return
@@ -110,7 +111,7 @@ class Pending:
         self._merge(batch)
 
     def mark(self) -> None:
-        """Add `SYNCED`."""
+        """Append the `SYNCED` marker, which follows the last initial event."""
         if self._merged:
             self._merged[SYNCED] = SYNCED
         else:
@@ -135,7 +136,7 @@ class Pending:
     def _merge(self, batch: Batch) -> None:
         merged, events, identities = self._merged, batch.events, batch.identities
         if merged.keys().isdisjoint(identities) and len(set(identities)) == len(identities):
-            merged.update(zip(identities, events, strict=True))  # nothing to merge, as in a first list
+            merged.update(zip(identities, events, strict=True))  # fast path: no object occurs twice, as in a first list
             return
         for event, identity in zip(events, identities, strict=True):
             self._merge_in(event, identity)
@@ -150,7 +151,7 @@ class Pending:
         self.coalesced += 1
         merged = merge(first, event)
         if merged is None:
-            self.coalesced += 1  # both events disappeared
+            self.coalesced += 1  # the two events cancel out, so count the first event too
             del self._merged[identity]
         else:
             self._merged[identity] = merged

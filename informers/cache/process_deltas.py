@@ -1,7 +1,7 @@
 """`apply_deltas`: turns deltas into changes of the cache and events for handlers. No I/O.
 
-An object that was deleted and re-created unnoticed causes two events. Deltas older than the cache are dropped, and
-unchanged items of a new list cause no event.
+If an object was deleted and re-created without the watch noticing, handlers get two events: a delete and an add. Deltas
+that are older than the cached object are dropped. Items of a new list that have not changed cause no event.
 """
 
 from __future__ import annotations
@@ -18,10 +18,13 @@ from informers.objects.resource_version import is_older
 def apply_deltas(
     deltas: Iterable[Delta], cached: Object | None, *, is_initial: bool, events: list[Event]
 ) -> tuple[Object | None, int]:
-    """Apply the deltas of one key to its cached object, append the events, and return the new object to cache.
+    """Apply the deltas of one key to its cached object, and append the resulting events to `events`.
 
-    The second value is the number of deltas that were dropped because they were older than the cache (time travel).
-    `is_initial`: the first list is being processed. Changes received on the watch meanwhile are not part of it.
+    Returns the object to cache (None if it was deleted), and the number of deltas that were dropped because they were
+    not newer than the cached object ("time travel").
+
+    `is_initial` is True while the first list is being processed. Even then, only the objects from that list get the
+    reason INITIAL. Changes that were received on the watch in the meantime do not.
     """
     dropped, events_before = 0, len(events)
     for delta in deltas:
@@ -88,7 +91,7 @@ def _delete_event(obj: Object | Tombstone, cached: Object) -> Event:
 
 
 def _deletes(obj: Object | Tombstone, cached: Object) -> bool:
-    # Equal versions count as a delete, because old servers send the last state unchanged.
+    # A deletion with the same version as the cached object is valid: old servers send the last state unchanged.
     return isinstance(obj, Tombstone) or not is_older(obj.resource_version, cached.resource_version)
 
 

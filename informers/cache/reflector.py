@@ -1,8 +1,8 @@
 """`Reflector`: lists and watches one kind, and passes all objects and changes to a sink, such as an informer's queue.
 
-`reflector_core` decides what to request next; this module sends the requests. A reflector has two threads: one sends
-requests and reads the watch, and the keeper closes a watch that has gone silent and runs resyncs. Both end when the
-reflector is stopped; closing the watch ends a blocked read.
+`reflector_core` decides what to request next, and this module sends the requests. A reflector has two threads. The
+*request thread* sends the requests and reads the watch. The *keeper thread* runs resyncs, and closes a watch that has
+been silent for too long. Both threads end when the reflector is stopped, which closes the watch to unblock a read.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 
 _INITIAL_EVENTS_END = "k8s.io/initial-events-end"
-_REPLAY_SECONDS = 0.25  # how long a watch may take to deliver the changes that `catch_up` finds missing
+_REPLAY_SECONDS = 0.25  # how long `catch_up` lets a new watch deliver missing changes before it falls back to a list
 
 
 class Reflector:
@@ -50,14 +50,14 @@ class Reflector:
     :param sink: receives the lists and changes, such as a `DeltaFIFO` or an `Indexer`
     :param resync: seconds between calls of ``sink.resync()``, with 10% jitter; 0 for never
     :param reflector_config: page size, watch timeouts and backoff
-    :param clock: measures resyncs and waits; for tests
-    :param request_timeout: seconds for opening a watch or for one page of a list, which may take longer while it makes
-        progress
+    :param clock: the clock for resync periods and waits; for tests
+    :param request_timeout: seconds allowed for opening a watch, or for fetching one page of a list. A page may take
+        longer as long as it makes progress.
     :param random: returns numbers from [0, 1) for jitter; for tests
-    :param name: for messages and threads
-    :param on_change: called on the requesting thread after each failure, list and bookmark; all changes up to
-        `resource_version` are in the sink by then
-    :param on_arrival: receives the objects of each page and of each batch of events, before the sink does
+    :param name: the name of the reflector in messages and thread names
+    :param on_change: called on the reflector's request thread after each failure, list and bookmark. At that point, all
+        changes up to `resource_version` have been passed to the sink.
+    :param on_arrival: called with the objects of each page and of each batch of events, before the sink receives them
     :raises ValueError: `resync` is negative
     """
 
@@ -94,7 +94,7 @@ class Reflector:
         self._collected: dict[ObjectKey, Object] = {}
         self._kept: set[ObjectKey] = set()
         self._list_requested_at = self._listed_as_of = -math.inf
-        # Guards the state shared by both threads and `stop`; everything else belongs to the requesting thread.
+        # Guards the state shared by both threads and `stop`. All other state belongs to the request thread.
         self._condition = threading.Condition()
         self._threads: list[threading.Thread] = []
         self._stopped = False
@@ -104,7 +104,7 @@ class Reflector:
         self._waiting = False
         self._counters = ReflectorCounters(self.name, _log)
 
-    # ---- life
+    # ---- lifecycle
 
     def start(self) -> None:
         """Start the threads. Idempotent.
@@ -125,21 +125,21 @@ class Reflector:
 
     @checked
     def run(self, stop: threading.Event) -> None:
-        """Run until `stop` is set or `stop()` is called. Blocks the calling thread.
+        """Run the reflector, blocking until the event `stop` is set or the method `stop()` is called.
 
-        :param stop: set it from another thread or a signal handler
+        :param stop: the event that stops the reflector; set it from another thread or a signal handler
         """
-        if not stop.is_set():  # otherwise no request is sent at all
+        if not stop.is_set():  # if the event is already set, do not send any request
             self.start()
         while not stop.wait(0.2) and not self._stopped:
             pass
         self.stop()
 
     def step(self) -> None:
-        """Pass on what the source has now, on the calling thread. For simulations, instead of `start`.
+        """Pass the changes that the source currently has to the sink, on the calling thread.
 
-        The source's watches must return an empty batch instead of blocking. They may only end with `ExpiredError`,
-        which is followed by a list without a pause.
+        Simulations call this method instead of `start`. The source's watches must return an empty batch instead of
+        blocking. A watch may end only by raising `ExpiredError`, after which the reflector lists again immediately.
         """
         while self._stream is None:
             match self._core.next(self._clock.now()):
@@ -158,9 +158,10 @@ class Reflector:
             self.step()
 
     def catch_up(self) -> None:
-        """Drop the watch or request in progress, which may be silent, and bring the sink up to date. Does not block.
+        """Bring the sink up to date with the source. Does not block.
 
-        `listed_as_of` shows when that is done. It has no effect on `step`.
+        The watch or request in progress is aborted, because its connection may have gone silent. `listed_as_of`
+        advances once the sink is up to date. This method has no effect on a reflector that is driven by `step`.
         """
         with self._condition:
             if self._stopped:
@@ -174,12 +175,12 @@ class Reflector:
             source.interrupt()
 
     def list_versions(self) -> tuple[Versions, str] | None:
-        """Return `ListWatch.versions` of the source. It blocks the calling thread, but the watch goes on."""
+        """Return the result of `ListWatch.versions`. The call blocks, but does not interrupt the watch."""
         self._counters.counts["lists"] += 1
         return self._shared_source.versions(timeout=self._request_timeout)
 
     def stop(self, timeout: float | None = None) -> bool:
-        """Stop the threads and wait for them. Return False if one is still in a request.
+        """Stop the threads and wait for them to end. Return False if a thread is still blocked in a request.
 
         :param timeout: seconds to wait in total; None for no limit
         """
@@ -216,12 +217,12 @@ class Reflector:
 
     @property
     def failure(self) -> Failure | None:
-        """The failure of the last request; None if it succeeded, or was sent before `catch_up`."""
+        """The failure of the last request, or None if that request succeeded or was sent before `catch_up`."""
         return None if self._catch_up_due else self._core.failure
 
     @property
     def last_error(self) -> str:
-        """The failure of the last request, and how long requests have been failing; "" if the last one succeeded."""
+        """The last request's error message and how long requests have been failing, or "" if the request succeeded."""
         failure, since = self.failure, self._counters.failing_since
         if failure is None or since is None:
             return "" if failure is None else failure.message
@@ -235,7 +236,7 @@ class Reflector:
 
     @property
     def listed_as_of(self) -> float:
-        """When the last consistent list in the sink was requested, by `time.monotonic`; -inf before the first one."""
+        """The `time.monotonic` time at which the last consistent list in the sink was requested, or -inf if none."""
         return self._listed_as_of
 
     @property
@@ -279,7 +280,7 @@ class Reflector:
             return "new"
         return "waiting" if self._waiting else self._core.phase.value
 
-    # ---- the requesting thread
+    # ---- the request thread
 
     def _run(self) -> None:
         while not self._stopped:
@@ -290,13 +291,14 @@ class Reflector:
                 _log.exception("%s: internal error in the reflector", self.name)
                 self._core.on_sink_error(self._clock.now(), error)
             if self._may_stream and not self._core.watch_list:
-                self._watch_list_support.work = False  # saves the other readers of this resource the attempt
+                # Streamed lists do not work, so tell the other readers of this resource not to try them.
+                self._watch_list_support.work = False
             failure = self.failure
             if failure is None:
                 self._counters.failing_since = None
             elif failure is not before and not self._stopped:
                 self._notify()
-                if not self._stopped:  # the owner may have reacted by replacing this reflector
+                if not self._stopped:  # the `on_change` callback may have stopped this reflector to replace it
                     self._counters.record_failure(self._clock.now(), failure)
 
     def _step(self) -> None:
@@ -331,7 +333,7 @@ class Reflector:
         requested_at = time.monotonic()
         try:
             version = self._confirm()
-        except Exception as error:  # noqa: BLE001 - the list reports it, if it fails too
+        except Exception as error:  # noqa: BLE001 - fall back to a list, which reports the error if it persists
             _log.debug("%s: cannot compare versions, listing again: %s", self.name, error)
             version = None
         if version is not None:
@@ -342,9 +344,13 @@ class Reflector:
             self._core.on_unconfirmed()
 
     def _confirm(self) -> str | None:
-        """Return the source's current version if the sink is, or soon gets, that new. Cheaper than a list.
+        """Try to confirm that the sink is up to date by comparing object versions, which is cheaper than a full list.
 
-        Waiting for the watch to reach that version is not enough: a watch on objects that do not change never does.
+        If the versions differ and the list would need more than one page, a short watch may deliver the missing
+        changes. Returns the source's current resourceVersion if the sink is up to date, and otherwise None.
+
+        It would not be enough to wait until the watch reaches the source's current resourceVersion, because a watch on
+        objects that do not change never reaches it.
         """
         known: Callable[[], Versions] | None = getattr(self._sink, "versions", None)
         if known is None or self._core.phase is not Phase.WATCHING:
@@ -368,7 +374,7 @@ class Reflector:
 
     def _begin_list(self, version: str) -> None:
         self._collected, self._kept = {}, set()
-        if not version:  # any other list may be older than its request
+        if not version:  # only a list without a resourceVersion is guaranteed to be as new as the time of its request
             self._list_requested_at = time.monotonic()
 
     def _list(self, step: RequestList) -> None:
@@ -400,7 +406,7 @@ class Reflector:
             self._fill(self._core.version)
 
     def _on_request_error(self, error: Exception) -> None:
-        if not self._catch_up_due:  # otherwise the request was probably aborted
+        if not self._catch_up_due:  # ignore the error if `catch_up` was called, which probably aborted the request
             self._core.on_error(self._clock.now(), error)
 
     def _fill(self, version: str) -> bool:
@@ -464,7 +470,7 @@ class Reflector:
             self._core.on_close(now)
 
     def _read(self, stream: WatchStream) -> bool:
-        """Read events until the stream ends. Return False if the list at its start was unusable."""
+        """Read events until the stream ends. Return False if the stream began with a list that was unusable."""
         extend: Callable[[Sequence[Delta]], None] | None = getattr(self._sink, "extend", None)
         while not self._stopped and (events := stream.read_batch()):
             if self._on_arrival is not None:
@@ -480,7 +486,7 @@ class Reflector:
     def _events(
         self, events: Sequence[WatchEvent], stream: WatchStream, extend: Callable[[Sequence[Delta]], None]
     ) -> bool:
-        """Like `_event` for each event, but consecutive changes that need no decision are passed on together."""
+        """Handle events like `_event`, but pass consecutive changes to the sink in one batch where that is possible."""
         for part in runs(events, lambda: self._core.is_plain):
             if isinstance(part, WatchEvent):
                 if not self._event(part, stream):
@@ -501,7 +507,7 @@ class Reflector:
             return
         try:
             extend(changes)
-        except Exception:  # noqa: BLE001 - none was accepted; find the invalid one by adding them separately
+        except Exception:  # noqa: BLE001 - no change was applied; apply them one by one, so only the invalid one fails
             for change in changes:
                 self._apply(EVENT_TYPES[change.type], change.object)  # type: ignore[arg-type]
 
@@ -519,7 +525,7 @@ class Reflector:
             self._stream = stream
             self._overdue = False
             unwanted = self._stopped or self._catch_up_due
-            self._condition.notify_all()  # the keeper must use the new deadline
+            self._condition.notify_all()  # wake up the keeper thread, so that it uses the deadline of the new watch
         if unwanted:  # `stop` or `catch_up` was called while the stream was being opened
             stream.close()
 
@@ -532,12 +538,12 @@ class Reflector:
         return overdue
 
     def _event(self, event: WatchEvent, stream: WatchStream) -> bool:
-        """Handle one event as the core decides. Return False if the stream is no longer usable."""
+        """Handle one event as `ReflectorCore` decides. Return False if the stream is no longer usable."""
         obj, kind = event.object, event.type
         now = self._clock.now()
         ends = kind == "BOOKMARK" and obj.annotations.get(_INITIAL_EVENTS_END) == "true"
         verdict = self._core.on_event(now, kind, obj.resource_version, initial_events_end=ends)
-        if kind == "BOOKMARK":  # it may move the deadline forward, so wake up the keeper
+        if kind == "BOOKMARK":  # a bookmark can make the watch's deadline earlier, so wake up the keeper thread
             with self._condition:
                 self._condition.notify_all()
         self._counters.counts["events"] += 1
@@ -546,7 +552,7 @@ class Reflector:
         elif verdict is Reaction.COLLECT:
             self._collect(kind, obj)
         elif verdict is Reaction.SNAPSHOT:
-            self._kept |= set(stream.unreadable_keys)  # unreadable objects still exist
+            self._kept |= set(stream.unreadable_keys)  # undecodable objects still exist, so the sink must keep them
             return self._fill(obj.resource_version)
         elif verdict is Reaction.BOOKMARK:
             self._notify()
@@ -575,7 +581,7 @@ class Reflector:
         if self._on_change is not None:
             self._on_change()
 
-    # ---- the keeper's thread
+    # ---- the keeper thread
 
     def _keep(self) -> None:
         next_resync = self._next_resync()

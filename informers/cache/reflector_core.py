@@ -5,7 +5,10 @@ The reflector calls `next(now)` for the next step, executes it, and reports the 
 list at, where to resume a watch, when a version is no longer usable, and when to wait before a retry.
 
 The rules follow the Kubernetes API concepts ("Efficient detection of changes", "Streaming lists") and client-go's
-reflector; `docs/internals/informers.md` has the main ones. Time and random numbers are passed in.
+reflector. `docs/internals/informers.md` describes the main rules. The caller supplies the time and the random numbers.
+
+A *consistent list* is requested without a resourceVersion, and returns the latest state. A *streamed list* is an
+initial list that the server sends as the first events of a watch (WatchList).
 """
 
 from __future__ import annotations
@@ -27,11 +30,14 @@ from informers.support.arguments import checked
 class ReflectorConfig:
     """Settings for listing and watching.
 
-    `page_size` 0 requests lists in one piece. `prefer_stale` accepts a first list of any age from the server's cache
-    (version "0"). `watch_list` streams lists through the watch if the server can (WatchList). That saves the
-    memory of a page, which matters if objects are very large, but doubles the CPU time of client and server.
+    `page_size` is the number of objects per page of a list, and 0 disables paging. With `prefer_stale`, the first list
+    is requested at resourceVersion "0", so it may come from the server's cache and be of any age.
 
-    `backoff` sets the waits between retries. It does not apply while connections are refused.
+    With `watch_list`, lists are streamed through the watch if the server supports that (WatchList). Streaming avoids
+    holding a whole page in memory, which matters if objects are very large. However, it doubles the CPU time of both
+    client and server.
+
+    `backoff` sets the waits between retries. It does not apply while the server refuses connections.
 
     :raises ValueError: `page_size` is negative
     """
@@ -42,12 +48,14 @@ class ReflectorConfig:
     backoff: BackoffConfig = field(default_factory=BackoffConfig)
 
     # Times in seconds, which only our own tests change.
-    _watch_timeout: tuple[float, float] = (300.0, 600.0)  # a watch requests a random timeout from this range
-    _watch_grace: float = 30.0  # and may take this much longer
-    _min_silence: float = 180.0  # allowed once bookmarks were received, or three times the longest gap if that is more
-    _initial_silence: float = 30.0  # allowed within a streamed list
-    _initial_total: float = 300.0  # for a whole streamed list
-    _short_watch: float = 1.0  # a watch that ends sooner, without any event, counts as a failure
+    _watch_timeout: tuple[float, float] = (300.0, 600.0)  # each watch requests a random timeout from this range
+    _watch_grace: float = 30.0  # how long a watch may outlast its requested timeout before the reflector closes it
+    # Once a watch has received a bookmark, it may be silent for this long, or for three times the longest gap between
+    # its events if that is longer.
+    _min_silence: float = 180.0
+    _initial_silence: float = 30.0  # how long a streamed list may go without delivering an object
+    _initial_total: float = 300.0  # how long a whole streamed list may take
+    _short_watch: float = 1.0  # a watch that ends sooner than this, without any event, counts as a failure
     _not_found_cap: float = 5.0  # the longest backoff while a kind does not exist
     _credentials_cap: float = 5.0  # the longest backoff while a certificate or token is rejected, as during a rotation
     _resume_cap: float = 10.0  # the longest backoff before a watch is resumed
@@ -65,7 +73,7 @@ _SYNTHETIC_FROM = (_CONSISTENT, _ANY)
 
 @dataclass(frozen=True, slots=True)
 class Wait:
-    """Wait for `seconds` (0 or more) because of `reason`."""
+    """A step that waits for `seconds` (0 or more). `reason` is the message of the failure that caused the wait."""
 
     seconds: float
     reason: str
@@ -98,7 +106,7 @@ class Reaction(Enum):
     """What the reflector does with a response."""
 
     APPLY = "apply"  # pass the event to the sink
-    COLLECT = "collect"  # part of an incomplete list: keep it until SNAPSHOT
+    COLLECT = "collect"  # the response is part of an incomplete list: keep its objects until SNAPSHOT
     SNAPSHOT = "snapshot"  # the list is complete: replace the sink's content
     STALE = "stale"  # the list is outdated or never ends: discard it and close the stream
     BOOKMARK = "bookmark"  # only the version has changed
@@ -135,23 +143,25 @@ class ReflectorCore:
         self._requested: Step | None = None
         # Listing
         self._continue: str | None = None
-        self._first_page = ""  # its version: changes made between two pages must be received by the watch
+        self._first_page = ""  # the first page's version; watching from it catches changes made between pages
         self._unavailable = False  # the server cannot use the last version: request a consistent list
-        self._unpaged = False  # a continue token expired or was repeated: request the list in one piece
-        self._list_once = False  # the streamed list failed: request a normal one this time
+        self._unpaged = False  # a continue token expired or was repeated: request the list without paging
+        self._list_once = False  # the streamed list failed: request a normal list for the next attempt
         self._missing = False  # the kind did not exist, and has not been listed since
         self._cut_short = 0  # number of consecutive streamed lists that ended early
         self._snapshot_at: float | None = None
-        self._listed_version = ""  # of the last complete list
+        self._listed_version = ""  # the resourceVersion of the last complete list
         self._just_listed = False
         # The open stream
         self._collecting = False
-        self._synthetic = False  # the stream starts with the current objects, whose versions are not in order
+        # A watch from version "" or "0" starts with synthetic ADDED events for the existing objects. Their versions are
+        # not in order, so a watch cannot be resumed from them. This flag is True until those events have ended.
+        self._synthetic = False
         self._received = 0
         self._opened_version = ""
         self._short_watches = 0
         self._last_activity = 0.0
-        self._current_at: float | None = None  # of the watch before the current list
+        self._current_at: float | None = None  # while listing again: the value that `current_at` had before the list
         self._last_initial = 0.0
         self._longest_gap = 0.0
         self._bookmarked = False
@@ -180,7 +190,8 @@ class ReflectorCore:
         else:
             self.phase = Phase.LISTING
             version = self._snapshot_version()
-            # With a version that the server may answer from its cache, it ignores the limit or bypasses the cache.
+            # Only consistent lists are paged. For a list that the server could answer from its cache, a limit would
+            # either be ignored or make the server bypass the cache.
             paged = version == _CONSISTENT and self._config.page_size > 0 and not self._unpaged
             self._requested = RequestList(
                 resource_version=version if self._continue is None else "",
@@ -203,12 +214,15 @@ class ReflectorCore:
     # ---- results of a list
 
     def on_page(self, now: float, resource_version: str, continue_: str | None) -> Reaction:
-        """Report a page. Returns COLLECT (more pages follow), SNAPSHOT (it was the last one) or STALE (discard it)."""
+        """Report that a page of a list was received, and return what to do with it.
+
+        The result is COLLECT if more pages follow, SNAPSHOT for the last page, and STALE if the page must be discarded.
+        """
         self._outage.over()
         requested = self._requested
         assert isinstance(requested, RequestList)
         if self._is_stale(requested, resource_version):
-            self._refuse_stale(now, resource_version)
+            self._reject_stale(now, resource_version)
             return Reaction.STALE
         if continue_ and continue_ == requested.continue_:
             self._on_list_error(
@@ -227,7 +241,7 @@ class ReflectorCore:
 
     def _is_stale(self, requested: RequestList | RequestWatch, version: str) -> bool:
         if not version and self._listed_version:
-            return True  # the response did not come from the API server that sent versions before
+            return True  # earlier lists had a version, so a response without one did not come from the same API server
         return requested.resource_version != _CONSISTENT and is_older(version, self.version)
 
     def _complete(self, now: float, version: str) -> None:
@@ -238,7 +252,7 @@ class ReflectorCore:
         self._continue = None
         self._unavailable = self._unpaged = self._list_once = self._missing = False
 
-    def _refuse_stale(self, now: float, version: str) -> None:
+    def _reject_stale(self, now: float, version: str) -> None:
         self._continue = None
         self._unavailable = True
         detail = (
@@ -252,14 +266,15 @@ class ReflectorCore:
 
     @property
     def resumes(self) -> bool:
-        """Whether the requested watch continues after an interruption. If so, call `may_resume` before opening it."""
+        """Whether the requested watch resumes an earlier watch. If so, call `may_resume` before opening the watch."""
         return self.phase is Phase.WATCHING and not self._just_listed
 
     def may_resume(self, now: float, latest: str) -> bool:
-        """Report the server's current version. Returns False if it has gone back; the next step is then a list.
+        """Report the server's current resourceVersion, and return whether the watch can be resumed.
 
-        The watch itself would not tell: an API server accepts a version that it has not reached, and sends nothing
-        until it gets there.
+        If the server's version is older than `version`, as after a restore from a backup, the result is False and the
+        next step is a list. The watch itself would not reveal the problem: an API server accepts a version that it has
+        not reached yet, and sends no events until it reaches that version.
         """
         if not is_older(latest, self.version):
             return True
@@ -279,7 +294,8 @@ class ReflectorCore:
         assert isinstance(requested, RequestWatch)
         self._collecting = requested.send_initial_events
         self._just_listed = False
-        # A failed list counts as solved when a list is complete, and silence when an event arrives.
+        # Opening a watch clears the last failure, with two exceptions. A streamed list clears the failure only when the
+        # list is complete, and a SILENT failure is cleared only when an event arrives.
         if not self._collecting and self.failure is not None and self.failure.kind is not FailureKind.SILENT:
             self.failure = None
         self._synthetic = requested.resource_version in _SYNTHETIC_FROM and not requested.send_initial_events
@@ -311,11 +327,14 @@ class ReflectorCore:
 
     @property
     def is_plain(self) -> bool:
-        """Whether all changes up to the next bookmark are handled in the same way."""
+        """Whether changes can be reported in batches with `on_changes`, because none of them can be synthetic."""
         return not self._synthetic
 
     def on_changes(self, now: float, count: int, version: str, *, added: bool) -> Reaction:
-        """Report several consecutive changes while `is_plain`: the last version, and whether any of them is ADDED."""
+        """Report `count` consecutive changes at once. Call this only while `is_plain` is True.
+
+        `version` is the resourceVersion of the last change, and `added` says whether any change is an ADDED event.
+        """
         self._longest_gap, self._last_activity = max(self._longest_gap, now - self._last_activity), now
         self._received += count
         if self._collecting:
@@ -337,7 +356,7 @@ class ReflectorCore:
         assert isinstance(requested, RequestWatch)
         self._collecting = False
         if self._is_stale(requested, version):
-            self._refuse_stale(now, version)
+            self._reject_stale(now, version)
             self.phase = Phase.LISTING
             return Reaction.STALE
         self._complete(now, version)
@@ -347,9 +366,9 @@ class ReflectorCore:
         return Reaction.SNAPSHOT
 
     def deadline(self) -> float | None:
-        """When the current watch times out unless something is received; None without a watch.
+        """Return the time at which the current watch times out unless it receives something, or None without a watch.
 
-        May be read from another thread: a race causes at most one unnecessary reconnect.
+        May be called from another thread. At worst, a race causes one unnecessary reconnect.
         """
         opened, requested, config = self.opened_at, self._requested, self._config
         if opened is None or not isinstance(requested, RequestWatch):
@@ -397,7 +416,7 @@ class ReflectorCore:
             self._pause(now, failure or Failure(FailureKind.SHORT, "the watch ended almost immediately"))
 
     def _watch_duration(self, now: float) -> float:
-        """How long the stream has been watching, not counting the initial list."""
+        """Return how long the watch has been open, not counting the time spent on a streamed list."""
         if self.opened_at is None:
             return 0.0
         listed = self._snapshot_at is not None and self._snapshot_at > self.opened_at and not self._collecting
@@ -420,11 +439,11 @@ class ReflectorCore:
     # ---- catching up
 
     def on_catch_up(self) -> None:
-        """Report that the reflector dropped its watch or request to catch up. Earlier failures no longer count."""
+        """Report that the reflector aborted its watch or request to catch up. Clears the failure and any wait."""
         self.opened_at = self._wait_until = self.failure = None
 
     def on_confirmed(self, now: float, version: str) -> None:
-        """Report that the sink has the content of a consistent list at `version`. The next watch starts there."""
+        """Report that the sink matches a consistent list at `version`. The next watch starts from that version."""
         self.version = version if is_older(self.version, version) else self.version
         self._last_activity, self._just_listed = now, True
 
@@ -436,8 +455,9 @@ class ReflectorCore:
     # ---- failures
 
     def on_error(self, now: float, error: BaseException) -> None:
-        """Report that the current request failed: a list, opening a watch, or the watch itself (including an ERROR
-        event).
+        """Report that a list failed, that a watch could not be opened, or that an open watch failed.
+
+        ERROR events of a watch are reported here too.
         """
         failure = classify(error)
         self._just_listed = False
@@ -459,7 +479,7 @@ class ReflectorCore:
         self._collecting = False
 
     def on_sink_error(self, now: float, error: BaseException) -> None:
-        """Report that the sink rejected a valid response. Lists again after a wait."""
+        """Report that the sink rejected a valid response. The next steps are a wait and a new list."""
         self.opened_at = None
         self._collecting = False
         self._relist(now, Failure(FailureKind.OTHER, describe_exception(error)))
@@ -475,7 +495,8 @@ class ReflectorCore:
             self._pause_for(now, failure, failure.retry_after or 0.0)
         else:
             if not kind.is_transient:
-                self._continue = None  # otherwise the same page is requested again, as its token is still valid
+                # Restart the list. After a transient failure, the token is still valid and the same page is retried.
+                self._continue = None
             self._pause(now, failure)
 
     def _on_initial_error(self, now: float, failure: Failure, requested: RequestWatch, established: bool) -> None:
@@ -488,24 +509,26 @@ class ReflectorCore:
             self._unavailable = True
             self._pause_for(now, failure, failure.retry_after or 0.0)
         elif kind is FailureKind.FORBIDDEN and not established:
-            # Only the verb watch may be forbidden; the watch after the list then reports it.
+            # RBAC may allow "list" but not "watch", so try a normal list. The watch that follows reports the 403.
             self._list_instead(self.failure)
         elif established:
             self._initial_cut(now, True, failure)
         else:
             self._pause(now, failure)
-            # A proxy may fail only for streamed lists, so after two failures request a normal one.
+            # A proxy may break streamed lists but not normal lists, so try a normal list after two failures.
             may_be_the_stream = kind in (FailureKind.CONNECTION, FailureKind.UNAVAILABLE, FailureKind.OTHER)
             self._list_once = may_be_the_stream and self._backoff.failures % 3 == 2
 
     def _on_watch_error(self, now: float, failure: Failure, established: bool) -> None:
         kind = failure.kind
         if established:
-            # Lists are expensive: do not repeat them with short waits if their version soon becomes unusable again.
+            # A non-transient failure leads to a new list, which is expensive. In that case, reset the backoff only if
+            # the watch lasted much longer than the last wait, so that lists are not repeated in quick succession.
             lasted = self._watch_duration(now)
             self._backoff.record_success(lasted if kind.is_transient else lasted - self._config.backoff.cap)
         if kind is FailureKind.EXPIRED:
-            # List immediately if the server restarted without its history, but not if it always returns 410.
+            # A 410 is normal after the server has restarted and lost its history, so list again immediately. But back
+            # off if there was a recent list and an earlier failure, because the server may be returning 410 every time.
             self._relist(now, failure, at_once=not self._listed_recently(now) or not self._backoff.failures)
         elif kind is FailureKind.TOO_LARGE:
             self._unavailable = True
@@ -529,7 +552,8 @@ class ReflectorCore:
             self._pause(now, failure)
 
     def _pause(self, now: float, failure: Failure | None, *, cap: float | None = None) -> None:
-        # While a new CRD is being established, the server answers 503. Do not let the earlier 404s lengthen that wait.
+        # When a missing CRD is installed, the server answers 503 until the CRD is established. Keep the low backoff cap
+        # for those 503s too, so that the earlier 404s do not cause a long wait.
         self._missing |= failure is not None and failure.kind is FailureKind.NOT_FOUND
         if failure is not None and self._missing and failure.kind in (FailureKind.NOT_FOUND, FailureKind.UNAVAILABLE):
             cap = self._config._not_found_cap

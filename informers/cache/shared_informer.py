@@ -1,8 +1,9 @@
 """`SharedInformer`: keeps a cache of one kind up to date and notifies any number of handlers.
 
-Reflector -> DeltaFIFO -> Indexer -> handlers. The reflector's threads fill the queue. One thread reads it in batches,
-updates the cache first, and then passes the events to the thread of each handler. A handler that is added later misses
-nothing: it receives the content of the cache under the same lock that is held while a batch is applied.
+Changes flow from the Reflector through the DeltaFIFO and the Indexer to the handlers. The reflector's threads fill the
+queue. The *processing thread* reads the queue in batches, updates the cache, and then passes the events to the thread
+of each handler. A handler that is added later misses no change, because the cached objects are queued for it under the
+same lock that is held while a batch is applied.
 """
 
 from __future__ import annotations
@@ -53,20 +54,23 @@ from informers.support.arguments import checked
 from workqueue.clock import Clock, Deadline, MonotonicClock, validate_delay, validate_time_limit
 from workqueue.fork import after_fork
 
-_SILENT_SECONDS = 2.0  # without an event, although one is missing
+_SILENT_SECONDS = 2.0  # `confirm` gives up if changes are missing and the watch delivers nothing for this long
 _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 
 _MIN_RESYNC = 1.0
 
 on_unsynced_read: ContextVar[Callable[[SharedInformer], None] | None] = ContextVar("on_unsynced_read", default=None)
-"""Called before a lister reads what is not current. Set by code that must not mistake that for the cluster's state."""
+"""A callback that is called before a lister reads a cache that has not synced, or is still catching up.
+
+Code that must not mistake an incomplete cache for the state of the cluster sets this variable.
+"""
 
 
 class SharedInformer:
     """A cache of one kind that notifies handlers of changes, like client-go's ``SharedIndexInformer``.
 
-    Read the cache through its `lister`. Thread-safe. It cannot be started again after `stop`.
+    Read the cache through `lister`. An informer is thread-safe, and cannot be started again after `stop`.
 
     >>> from pysedna.testing import FakeClient
     >>> client = FakeClient({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "shop", "name": "a"}})
@@ -80,19 +84,21 @@ class SharedInformer:
     >>> informer.stop()
     True
 
-    :param source: a `ListWatch`, or a mapping from namespaces to several that fill one cache
-    :param cluster_source: returns the source to use in place of the mapping if the kind turns out to be cluster-scoped
+    :param source: a `ListWatch`, or a mapping from namespace to `ListWatch`. All sources in a mapping fill the same
+        cache.
+    :param cluster_source: returns the source to use instead of the per-namespace sources if the kind turns out to be
+        cluster-scoped
     :param resync: seconds after which handlers receive every object again, unless they set their own period; 0 for
         never
-    :param indexers: index functions by name; "namespace" always exists. They run while the cache is locked and must be
-        fast.
-    :param transform: applied to each object before it is cached; must be fast and keep the key
-    :param name: for messages, threads and metrics
-    :param metrics: exports the status, such as `informers.metrics.PrometheusInformerMetrics`
+    :param indexers: index functions by name. The index "namespace" always exists. Index functions run while the cache
+        is locked, so they must be fast.
+    :param transform: applied to each object before it is cached; must be fast and must not change the key
+    :param name: the name of the informer in messages, thread names and metrics
+    :param metrics: exports the status of the informer; for example, an `informers.metrics.PrometheusInformerMetrics`
     :param reflector_config: page size, watch timeouts and backoff
-    :param clock: measures resyncs and waits; for tests
-    :param request_timeout: seconds for opening a watch or for one page of a list, which may take longer while it makes
-        progress
+    :param clock: the clock for resync periods and waits; for tests
+    :param request_timeout: seconds allowed for opening a watch, or for fetching one page of a list. A page may take
+        longer as long as it makes progress.
     :param random: returns numbers from [0, 1) for jitter; for tests
     :raises ValueError: there is no source, or `resync` is negative
     """
@@ -148,21 +154,22 @@ class SharedInformer:
         )
         self._set_sources(sources)
         self._cluster_source = cluster_source
-        self._replaced: list[Reflector] = []  # by that of the cluster source
+        self._replaced: list[Reflector] = []  # per-namespace reflectors that were stopped in favor of `cluster_source`
         self._synced_namespaces: set[str | None] = set()
-        self._behind: frozenset[str | None] = frozenset()  # the sources that are catching up
+        self._behind: frozenset[str | None] = frozenset()  # the namespaces whose sources are still catching up
         self._behind_since = -math.inf
-        self._last_gap: object = ({}, 0)  # the lists and overflows that the handlers have been told of
+        self._last_gap: object = ({}, 0)  # the list times and overflow count when handlers were last told of a gap
         self.lister = Lister(self._indexer, self._before_read, self._is_namespaced)
-        # Held while a batch is applied and passed on, and while a handler is added. Acquired after the queue's lock.
-        # Re-entrant, because index functions run while it is held and may call `status`.
+        # This lock is held while a batch is applied and queued for the handlers, and while a handler is added. If both
+        # locks are needed, the queue's lock is acquired first. The lock is re-entrant, because index functions run
+        # while it is held and may call `status`.
         self._lock = threading.RLock()
         self._deliveries: list[Delivery] = []
         self._removed: list[Delivery] = []
         self._synced = False
         self._running = False
         self._stopped = False
-        self._inherited = ""  # in a forked child: the error message
+        self._inherited = ""  # the message of `InformerInherited`; set only in a forked child process
         self._thread: threading.Thread | None = None
         self._changed = ChangeSignal(self._clock)
         self._time_travel = 0
@@ -190,7 +197,7 @@ class SharedInformer:
 
     @property
     def namespaces(self) -> tuple[str, ...]:
-        """The namespaces that have a source of their own; empty if there is one source for everything."""
+        """The namespaces that each have their own source. Empty if a single source provides all objects."""
         return tuple(filter(None, self._sinks))
 
     def _after_fork(self) -> None:
@@ -211,11 +218,11 @@ class SharedInformer:
 
     @checked
     def add_index(self, name: str, fn: IndexFunction) -> None:
-        """Add an index to the cache, also while the informer runs (client-go's ``AddIndexers``).
+        """Add an index to the cache, like client-go's ``AddIndexers``. The informer may already be running.
 
-        :param name: what `Lister.by_index` is called with
-        :param fn: returns the strings under which an object is found; runs while the cache is locked
-        :raises ValueError: the name is taken
+        :param name: the name of the index, to pass to `Lister.by_index`
+        :param fn: returns the strings under which an object is indexed; runs while the cache is locked
+        :raises ValueError: an index with this name already exists
         """
         self._indexer.add_index(name, fn)
 
@@ -243,12 +250,15 @@ class SharedInformer:
         :param on_update: called as ``on_update(old, new)``
         :param on_delete: called as ``on_delete(obj, final_state_unknown)``
         :param on_event: called with the `Event` of every change, after the other functions
-        :param on_gap: called after the informer has listed or events were merged, once no events are waiting. An object
-            may have had states that no event shows, or may have been created and deleted without any event
-        :param filter: selects the objects to deliver: one that starts to match is an add, one that no longer matches a
-            delete
-        :param resync: seconds between resyncs, raised to at least 1; 0 for never, None for the informer's period
-        :param max_pending: if more events are waiting, those of the same object are merged; None for never
+        :param on_gap: called when the handler may have missed changes, which is after the informer has listed or after
+            events were merged. An object may have had intermediate states that no event shows, or may have been created
+            and deleted without any event. The call is made once no events are waiting.
+        :param filter: selects the objects to deliver. An object that starts to match is delivered as an add, and an
+            object that no longer matches is delivered as a delete.
+        :param resync: seconds between resyncs; 0 for never, None for the informer's period. A period shorter than 1
+            second is rounded up to 1 second.
+        :param max_pending: if more than this many events are waiting, events of the same object are merged. None
+            disables merging.
         :raises ValueError: no function is given, or a number is out of range
         :raises InformerStopped: the informer was stopped
         """
@@ -281,16 +291,16 @@ class SharedInformer:
         with self._lock:
             if delivery in self._deliveries:
                 self._deliveries.remove(delivery)
-                # It may still be running a call, which `stop` waits for.
+                # The removed handler may still be in a call, so remember it for `stop` to wait for.
                 self._removed = [*filter(Delivery.is_alive, self._removed), delivery]
 
-    # ---- life
+    # ---- lifecycle
 
     def start(self) -> None:
         """Start the threads; does not wait for the cache to sync. Idempotent.
 
         :raises InformerStopped: the informer was stopped
-        :raises InformerInherited: it was started before this process was forked
+        :raises InformerInherited: the informer was started before this process was forked
         """
         if self._inherited:
             raise InformerInherited(self._inherited)
@@ -310,18 +320,21 @@ class SharedInformer:
 
     @checked
     def run(self, stop: threading.Event) -> None:
-        """Start, block until `stop` is set or `stop()` is called, and stop.
+        """Run the informer, blocking until the event `stop` is set or the method `stop()` is called.
 
-        :param stop: set it from another thread or a signal handler
+        :param stop: the event that stops the informer; set it from another thread or a signal handler
         """
-        if not stop.is_set():  # otherwise no request is sent at all
+        if not stop.is_set():  # if the event is already set, do not send any request
             self.start()
         while not stop.wait(0.2) and not self._stopped:
             pass
         self.stop()
 
     def step(self) -> None:
-        """Update the cache and call the handlers on this thread, instead of `start`; see `Reflector.step`."""
+        """Update the cache and call the handlers on the calling thread.
+
+        Simulations call this method instead of `start`; see `Reflector.step`.
+        """
         for reflector in self._reflectors.values():
             reflector.step()
         while len(self._fifo):
@@ -334,10 +347,11 @@ class SharedInformer:
     def stop(self, timeout: float | None = None) -> bool:
         """Stop all threads and wait for them. Return False if one is still running after `timeout` seconds. Idempotent.
 
-        Pending events are dropped. The cache can still be read. A thread ends within a second unless it is blocked by
-        a handler or by a source that cannot be interrupted; `status().unfinished` names such threads. When called from
-        a handler, it does not wait for that handler, and at most a second for others, because they may be waiting for
-        this one.
+        Pending events are dropped. The cache can still be read. Each thread ends within a second, unless it is blocked
+        in a handler or in a source that cannot be interrupted. `status().unfinished` names such threads.
+
+        If a handler calls `stop`, the call does not wait for that handler. It waits at most a second for the other
+        handlers, because they may in turn be waiting for the calling handler.
 
         :param timeout: seconds to wait in total; None for no limit
         """
@@ -369,8 +383,9 @@ class SharedInformer:
     def catch_up(self) -> None:
         """Make the cache at least as new as the server is now, even if a watch has gone silent. Does not block.
 
-        Until then, `is_current` is False and `wait_for_sync` waits. The informer compares the cache with a list of the
-        metadata, fetches the objects again only if a watch cannot close the gap, and opens new watches.
+        Until the cache has caught up, `is_current` returns False and `wait_for_sync` blocks. The informer compares the
+        cache with a metadata-only list, and opens new watches. It lists the full objects again only if the cache is out
+        of date and a watch cannot deliver the missing changes.
         """
         with self._lock:
             self._behind_since = time.monotonic()
@@ -379,16 +394,16 @@ class SharedInformer:
     def confirm(self) -> bool:
         """Wait until the cache is at least as new as the server is now. Return False if that cannot be confirmed.
 
-        Unlike `catch_up`, this holds back no reader and interrupts no watch. It compares the cache with a list of the
-        metadata, and waits as long as the watch delivers what is missing. After False, call `catch_up`: the watch may
-        have gone silent.
+        Unlike `catch_up`, this method does not delay readers of the cache and does not interrupt any watch. It compares
+        the cache with a metadata-only list. If changes are missing, it waits for as long as the watch keeps delivering
+        events. If the result is False, the watch may have gone silent, so call `catch_up`.
 
-        :raises RequestError: the list has failed
+        :raises RequestError: the metadata-only list failed
         :raises InformerStopped: the informer was stopped
         """
         for namespace, reflector in self._reflectors.items():
             if (failure := reflector.failure) is not None and failure.kind.is_permanent:
-                continue  # such as a kind that is not served. Catching up could not make this source any newer
+                continue  # catching up cannot help a source that fails permanently, as when the kind is not served
             if not (self.is_current(namespace) and self._confirm_source(reflector, self._sinks[namespace])):
                 return False
         return True
@@ -396,9 +411,11 @@ class SharedInformer:
     def _confirm_source(self, reflector: Reflector, sink: QueueSink) -> bool:
         before = sink.version
         versions, version = reflector.list_versions() or ({}, "")
-        if not is_numeric_version(version) or is_older(version, before):  # etcd may have been restored
+        # If the list is older than the cache, etcd may have been restored from a backup.
+        if not is_numeric_version(version) or is_older(version, before):
             return False
-        # A watch delivers in order. So if it has reached the newest object, only deletions can be missing.
+        # A watch delivers changes in order. So once it has reached the highest version of any listed object, only
+        # deletions can still be missing.
         newest = max((each for _, each in versions.values()), key=lambda each: (len(each), each), default=before)
         deleted: list[Object] | None = None
 
@@ -432,18 +449,20 @@ class SharedInformer:
     # ---- waiting
 
     def has_synced(self, namespace: str | None = None) -> bool:
-        """Whether the first list is in the cache and queued for the handlers. See also `Registration.has_synced`.
+        """Return whether the first list is in the cache and queued for the handlers.
 
-        :param namespace: ask only for this one of the informer's `namespaces`, which sync independently
+        See also `Registration.has_synced`.
+
+        :param namespace: check only this namespace. Each of the informer's `namespaces` syncs independently.
         """
         if self._synced:
             return namespace is None or None in self._sinks or namespace in self._sinks
         return namespace in self._synced_namespaces
 
     def is_current(self, namespace: str | None = None) -> bool:
-        """Whether the cache has synced, and is at least as new as the last call of `catch_up`.
+        """Return whether the cache has synced, and is at least as new as the server was at the last `catch_up`.
 
-        :param namespace: ask only for this one of the informer's `namespaces`
+        :param namespace: check only this namespace, which is one of the informer's `namespaces`
         """
         behind = self._behind
         waits = bool(behind) if namespace is None else (namespace in behind or None in behind)
@@ -451,16 +470,16 @@ class SharedInformer:
 
     @checked
     def wait_for_sync(self, timeout: float | None = None, *, fail_fast: bool = False) -> None:
-        """Wait until the informer has synced; after `catch_up`, until it `is_current`.
+        """Wait until the informer has synced. After a call of `catch_up`, wait until `is_current` returns True.
 
-        Keeps waiting whatever errors the source returns, because they may be temporary, and logs the reason every ten
-        seconds.
+        By default, errors from the source do not end the wait, because they may be temporary. The reason for the delay
+        is logged every ten seconds.
 
         :param timeout: seconds to wait in total; None for no limit
-        :param fail_fast: give up at an error that someone has to fix: 401, 403, an unknown kind, or a namespace for a
+        :param fail_fast: give up on an error that someone has to fix: 401, 403, an unknown kind, or a namespace for a
             cluster-scoped kind
-        :raises SyncTimeout: the time ran out; the message has the current error and how long it has lasted
-        :raises SyncError: the informer was stopped, or `fail_fast` applies
+        :raises SyncTimeout: the time ran out; the message includes the current error and how long it has lasted
+        :raises SyncError: the informer was stopped, or `fail_fast` is set and one of its errors occurred
         """
         deadline = Deadline(timeout, self._clock)
 
@@ -488,9 +507,9 @@ class SharedInformer:
     def wait_for(self, obj: ObjectLike, timeout: float | None = None) -> None:
         """Wait until the cache reflects a write that returned `obj` (read your writes).
 
-        That is when the cache has the object with this uid at this version or a newer one, or has received
-        everything up to a newer version (the object may have been deleted since, or may not match the
-        informer's selectors). Versions that are not numbers are only compared for equality.
+        The wait ends when the cache has the object with the same uid, at the version of `obj` or a newer version. It
+        also ends when the cache has received all changes up to that version, because the object may have been deleted
+        since, or may not match the informer's selectors. Versions that are not numbers are only compared for equality.
 
         :param obj: the server's response to the write, as an `Object`, a model or a dict
         :param timeout: seconds to wait in total; None for no limit
@@ -508,7 +527,8 @@ class SharedInformer:
             cached = self._indexer.get(key)
             if cached is not None and cached.uid == uid and has_reached(cached.resource_version, version):
                 return True
-            # Read the version first: everything up to it was queued before the queue is found empty.
+            # Read the version before checking the queue. All changes up to that version are already queued, so an empty
+            # queue then proves that they are in the cache.
             passed = sink.version
             return has_reached(passed, version) and not len(self._fifo)
 
@@ -517,9 +537,10 @@ class SharedInformer:
 
     @checked
     def wait_for_deletion(self, key: KeyLike, uid: str, timeout: float | None = None) -> None:
-        """Wait until the object with this uid is not in the cache. Another object with the same key does not count.
+        """Wait until the object with this uid is no longer in the cache.
 
-        An object that is not in the cache yet counts as deleted.
+        The wait also ends if the cache has an object with the same key but another uid. An object that has not reached
+        the cache yet counts as deleted.
 
         :param key: an `ObjectKey`, ``"namespace/name"`` or ``"name"``
         :param uid: metadata.uid of the deleted object
@@ -538,10 +559,10 @@ class SharedInformer:
         self._wait(gone, timeout, f"the deletion of {key}")
 
     def has_listed_since(self, moment: float, namespace: str = "") -> bool:
-        """Whether the cache reflects a consistent list that was requested after `moment`.
+        """Return whether the cache reflects a consistent list that was requested after `moment`.
 
-        If so, there is no point in waiting for an earlier write: either the cache has it, or the server has lost it
-        because etcd was restored from a backup.
+        If so, there is no point in waiting for a write that was made before `moment`. Either the cache already reflects
+        the write, or the server has lost the write because etcd was restored from a backup.
 
         :param moment: a result of `time.monotonic`
         :param namespace: selects the source, if the informer has one per namespace
@@ -578,7 +599,7 @@ class SharedInformer:
         return sink
 
     def _permanent_failure(self) -> str:
-        # After a successful list the cache will sync, even if the watch fails.
+        # Ignore sources that have been listed and are not catching up: they will sync even if their watch fails.
         failures = [each.failure for name, each in self._reflectors.items() if not each.listed or name in self._behind]
         permanent = [failure for failure in failures if failure is not None and failure.kind.is_permanent]
         handled = FailureKind.SCOPE if self._cluster_source is not None else None
@@ -646,7 +667,7 @@ class SharedInformer:
 
     def _on_source_change(self, namespace: str | None) -> None:
         sink, reflector = self._sinks.get(namespace), self._reflectors.get(namespace)
-        if sink is None or reflector is None:  # it was replaced
+        if sink is None or reflector is None:  # the calling reflector was replaced by the one for `cluster_source`
             return
         if reflector.failure is not None and reflector.failure.kind is FailureKind.SCOPE:
             self._use_cluster_source()
@@ -673,7 +694,7 @@ class SharedInformer:
         _log.error("%s: the transform raised an exception for %s", self.name, key, exc_info=error)
 
     def _on_index_error(self, name: str, key: ObjectKey, error: BaseException) -> None:
-        if name not in self._index_errors:  # log only the first failure of a function; all are counted
+        if name not in self._index_errors:  # log only the first failure of each index function, but count all failures
             _log.error("%s: index function %r raised an exception for %s", self.name, name, key, exc_info=error)
         self._index_errors[name] = self._index_errors.get(name, 0) + 1
         self._last_index_error = f"{name} for {key}: {describe_exception(error)}"
@@ -707,12 +728,15 @@ class SharedInformer:
                     delivery.offer(shared)
 
     def _check_gaps(self) -> None:
-        """Once a list or a shortened series of deltas is in the cache, tell the handlers. A list ends `catch_up`."""
+        """Notify the handlers of a gap, once the cache reflects a new list or the queue has dropped deltas.
+
+        If a list was requested after the last `catch_up`, also record that its source has caught up.
+        """
         reflectors = self._reflectors.items()
         listed = {namespace: each.listed_as_of for namespace, each in reflectors if each.listed_as_of > -math.inf}
         gap = listed, self._fifo.overflows
         if (gap == self._last_gap and not self._behind) or len(self._fifo):
-            return  # checked in this order: the changes were queued before the queue was empty
+            return  # `gap` is read before the queue, so an empty queue proves that those changes are in the cache
         with self._lock:
             if gap != self._last_gap:
                 self._last_gap = gap
@@ -726,7 +750,8 @@ class SharedInformer:
             return
         if not self._fifo.has_synced():
             listed = [namespace for namespace, sink in self._sinks.items() if namespace and sink.listed]
-            if listed and not len(self._fifo):  # in this order: their lists were queued before the queue was empty
+            # `listed` is read before the queue is checked, so an empty queue proves that those lists are in the cache.
+            if listed and not len(self._fifo):
                 self._synced_namespaces.update(listed)
             return
         with self._lock:
@@ -770,14 +795,14 @@ def _check_resync(resync: float) -> float:
 def _with_compression(transform: Transform) -> Transform:
     """Return a transform whose results are compressed.
 
-    They get a separate dictionary: they may not resemble the originals, and it must not keep what the transform
-    removes, such as the data of Secrets.
+    The transformed objects get their own compression dictionary, for two reasons. They may not resemble the original
+    objects. And the dictionary must not retain data that the transform removes, such as the data of Secrets.
     """
     compress = Compression().for_kind("transformed")
 
     def apply(obj: Object) -> Object:
         result = transform(obj)
-        if isinstance(result, Object):  # the queue reports anything else
+        if isinstance(result, Object):  # `DeltaFIFO` reports any other result as an error
             compress((result,))
         return result
 

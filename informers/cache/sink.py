@@ -15,14 +15,17 @@ EVENT_TYPES = {delta_type: event_type for event_type, delta_type in _DELTA_TYPES
 
 
 class Sink(Protocol):
-    """The destination of a reflector's objects: a `DeltaFIFO`, an `Indexer`, or anything similar.
+    """The destination of a reflector's objects: a `DeltaFIFO`, an `Indexer`, or any object with the same methods.
 
-    Methods may raise: the error is counted and logged, and the reflector continues (after a failed `replace` it lists
-    again).
+    If a method raises an exception, the reflector counts and logs the error and continues. After a failed `replace`,
+    the reflector lists again.
 
-    Optional methods: `extend(changes)` receives several `Delta`s at once; if it raises, it must not have applied any
-    of them. `resync()` is called periodically if the reflector has a resync period. `versions()` returns the
-    `Versions` of its objects, which can save `Reflector.catch_up` a list.
+    A sink may also define these optional methods:
+
+    - `extend(changes)` receives several `Delta` objects at once. If it raises, it must not have applied any of them.
+    - `resync()` is called periodically if the reflector has a resync period.
+    - `versions()` returns the `Versions` of the sink's objects. With this method, `Reflector.catch_up` can often avoid
+      a full list.
     """
 
     def add(self, obj: Object) -> None:
@@ -40,11 +43,11 @@ class Sink(Protocol):
     def delete(self, obj: Object) -> None:
         """Remove an object.
 
-        :param obj: its final state, from a DELETED event
+        :param obj: the final state of the object, from a DELETED event
         """
 
     def replace(self, objs: Iterable[Object], resource_version: str = "", *, keep: Iterable[ObjectKey] = ()) -> None:
-        """Replace the whole content.
+        """Replace all objects in the sink with the objects of a list.
 
         :param objs: the complete list; if a key occurs twice, the last object wins
         :param resource_version: the version of the list
@@ -53,10 +56,10 @@ class Sink(Protocol):
 
 
 def runs(events: Iterable[WatchEvent], plain: Callable[[], bool]) -> Iterator[list[Delta] | WatchEvent]:
-    """Group consecutive changes into lists of deltas, and yield every other event separately.
+    """Group consecutive ADDED, MODIFIED and DELETED events into lists of deltas, and yield other events one by one.
 
-    While `plain()` is False, each change is yielded separately too. It is called at the start and after each such
-    event.
+    While `plain()` returns False, nothing is grouped and every event is yielded on its own. `plain` is called at the
+    start, and again after each event that was yielded on its own.
     """
     changes: list[Delta] = []
     types: Mapping[str, DeltaType] = _DELTA_TYPES if plain() else {}
@@ -75,10 +78,10 @@ def runs(events: Iterable[WatchEvent], plain: Callable[[], bool]) -> Iterator[li
 
 
 class QueueSink:
-    """Adds the objects of one reflector to the queue, and remembers the version up to which everything was queued.
+    """Adds the objects of one reflector to the queue, and remembers the version up to which all changes are queued.
 
-    With `namespace`, the reflector is one of several sources of the queue, and objects of other namespaces raise
-    ValueError.
+    If `namespace` is given, the reflector is one of several that feed the queue, one per namespace. An object from any
+    other namespace then raises ValueError.
     """
 
     def __init__(self, fifo: DeltaFIFO, namespace: str | None) -> None:
@@ -128,13 +131,13 @@ class QueueSink:
         return {obj.key: (obj.uid, obj.resource_version) for obj in self._fifo.outcome(self._namespace)}
 
     def covers(self, key: ObjectKey) -> bool:
-        """Whether objects with this key come from this sink."""
+        """Return whether `key` is in the namespace that this sink is responsible for."""
         return self._namespace is None or key.namespace == self._namespace
 
     def _check(self, key: ObjectKey) -> None:
         if self.covers(key):
             return
         if not key.namespace:
-            # Every source would list all objects, and deletes could not be detected.
+            # For a cluster-scoped kind, each namespace's source would list all objects, and deletions would be missed.
             raise ValueError(f"{key} is cluster-scoped: create the informer with namespace=None")
         raise ValueError(f"the source for namespace {self._namespace} returned {key}")

@@ -14,17 +14,19 @@ from informers.list_watch import WatchStream
 
 @dataclass(frozen=True, slots=True)
 class ReflectorStatus:
-    """A snapshot of a reflector. Ages are in seconds, and None for events that have not happened yet.
+    """A snapshot of a reflector's status. Ages are in seconds, and are None for things that have not happened yet.
 
     `state` is "new", "listing", "streaming" (receiving the list on a watch), "watching", "waiting" (before a retry)
-    or "stopped". `connected_age` is the age of the current watch, or None.
+    or "stopped". `connected_age` is the time since the current watch was opened, or None if no watch is open.
 
-    `lag` is the time since the source last confirmed that the sink is up to date: by a list, an event, a bookmark, or
-    by accepting or ending a watch. With a healthy API server it stays below about a minute, or below the duration of a
-    watch (ten minutes) if the server sends no bookmarks. It grows while the source is silent or unreachable.
+    `lag` is the time since the source last confirmed that the sink is up to date. A list, an event, a bookmark, and the
+    start or normal end of a watch all count as confirmation. With a healthy API server, the lag stays below about a
+    minute. If the server sends no bookmarks, the lag can reach the duration of a watch (ten minutes). The lag keeps
+    growing while the source is silent or unreachable.
 
-    `failing_age` is the time since requests have been failing, None if the last one succeeded. `failure` is the kind of
-    the current failure, such as "refused", "connection", "forbidden" or "not found" (the kind is not served), or "".
+    `failing_age` is how long requests have been failing, or None if the last request succeeded. `failure` is the type
+    of the current failure, such as "refused", "connection", "forbidden" or "not found" (the kind is not served). It is
+    "" if there is no failure.
 
     `unreadable` counts list items and events that could not be decoded; `last_unreadable` describes the last one.
     """
@@ -51,12 +53,12 @@ class ReflectorStatus:
 
 @dataclass(frozen=True, slots=True)
 class InformerStatus:
-    """A snapshot of an informer.
+    """A snapshot of an informer's status.
 
-    `state` is "new", "stopped", or the worst state of its sources (see `ReflectorStatus.state`; "waiting" is worse
-    than the others). `lag` is the highest lag of its sources, None until all of them were
-    listed. `last_error` has the current failures, "" if there are none. `time_travel` counts events that were older
-    than the cache.
+    `state` is "new", "stopped", or the worst state among the informer's sources (see `ReflectorStatus.state`), where
+    "waiting" counts as the worst. `lag` is the highest lag among the sources, or None until every source has been
+    listed. `last_error` describes the current failures, or is "" if there are none. `time_travel` counts the watch
+    events that were dropped because they were not newer than the cached object.
 
     `unreadable` counts items and events that could not be decoded or whose transform failed, and `last_unreadable`
     describes the last one. `index_errors` counts the exceptions of each index function, and `last_index_error`
@@ -82,12 +84,12 @@ class InformerStatus:
 
 
 class InformerMetricsProvider(Protocol):
-    """The interface to which an informer reports when it is created."""
+    """The interface of a metrics exporter. An informer registers with the exporter when the informer is created."""
 
     def informer(self, status: Callable[[], InformerStatus]) -> None:
         """Start reporting an informer.
 
-        :param status: a bound method of the informer: keep only a weak reference, or the informer is never freed
+        :param status: a bound method of the informer. Keep only a weak reference to it, or the informer is never freed.
         """
 
 
@@ -95,7 +97,7 @@ _REPEAT_LOG = 60.0
 
 
 class ReflectorCounters:
-    """The counters and last errors of a reflector. Written by its requesting thread; other threads may read them."""
+    """The counters and last errors of a reflector. Its request thread writes them, and other threads may read them."""
 
     def __init__(self, name: str, log: logging.Logger) -> None:
         self.counts = dict.fromkeys(("lists", "watches", "events", "failures", "sink_errors", "unreadable"), 0)
@@ -112,17 +114,17 @@ class ReflectorCounters:
         self.last_unreadable = f"{key or 'an item with an unreadable key'} in a list"
 
     def unreadable_with(self, stream: WatchStream | None) -> tuple[int, str]:
-        """Return the number of unreadable items and the last of them, including those of an open stream."""
+        """Return the number of unreadable items and a description of the last one, including the open `stream`."""
         if stream is None:
             return self.counts["unreadable"], self.last_unreadable
         return self.counts["unreadable"] + stream.unreadable, stream.last_unreadable or self.last_unreadable
 
     def record_stream(self, stream: WatchStream) -> None:
-        """Add the counters of a stream that has ended."""
+        """Add the unreadable events of a stream that has ended to the totals."""
         self.counts["unreadable"], self.last_unreadable = self.unreadable_with(stream)
 
     def record_sink_error(self, what: str, error: Exception) -> None:
-        """Record and log an exception of the sink."""
+        """Record and log an exception that the sink raised."""
         self.counts["sink_errors"] += 1
         self._log.error("%s: the sink raised an exception for %s", self._name, what, exc_info=error)
 

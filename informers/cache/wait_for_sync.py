@@ -18,7 +18,7 @@ LOG_INTERVAL = 10.0
 
 
 class Syncing(Protocol):
-    """An informer, a registration, or anything else that can sync."""
+    """Anything whose sync can be waited for, such as an informer or the `Registration` of a handler."""
 
     name: str
 
@@ -30,11 +30,12 @@ class Syncing(Protocol):
 def wait_for_sync(*informers: Syncing, timeout: float | None = None) -> None:
     """Wait until all informers have synced, like client-go's ``WaitForCacheSync``.
 
-    Logs the missing ones every ten seconds.
+    Every ten seconds, the informers that have not synced yet are logged.
 
     :param informers: informers, or registrations of handlers
     :param timeout: seconds to wait in total; None for no limit
-    :raises SyncError: names each informer that has not synced, and why; a `SyncTimeout` if they only ran out of time
+    :raises SyncError: an informer has not synced. The message names each such informer and the reason. The error is a
+        `SyncTimeout` if the timeout was the only cause.
     """
     deadline = Deadline(timeout)
     missing: Sequence[Syncing] = informers
@@ -55,7 +56,7 @@ def wait_for_sync(*informers: Syncing, timeout: float | None = None) -> None:
 
 
 def by_reason(failures: Iterable[tuple[str, str]]) -> str:
-    """Describe failures, given as (name, reason), with each reason once: ``a, b: connection refused; c: not found``."""
+    """Format (name, reason) pairs, grouped by reason: ``a, b: connection refused; c: not found``."""
     names: dict[str, list[str]] = {}
     for name, reason in failures:
         names.setdefault(reason, []).append(name)
@@ -63,7 +64,7 @@ def by_reason(failures: Iterable[tuple[str, str]]) -> str:
 
 
 def _wait_for_all(informers: Sequence[Syncing], timeout: float) -> list[tuple[Syncing, SyncError]]:
-    """Wait for each informer, at most `timeout` seconds in total. Return those that have not synced, and why."""
+    """Wait up to `timeout` seconds in total for all informers. Return each unsynced informer with its error."""
     deadline = Deadline(timeout)
     failures: list[tuple[Syncing, SyncError]] = []
     for informer in informers:
@@ -72,7 +73,7 @@ def _wait_for_all(informers: Sequence[Syncing], timeout: float) -> list[tuple[Sy
         except SyncError as error:
             failures.append((informer, error))
             if not isinstance(error, SyncTimeout):
-                deadline = Deadline(0.0)  # waiting for the others would not help
+                deadline = Deadline(0.0)  # the call will fail anyway, so check the remaining informers without waiting
     return failures
 
 
@@ -88,7 +89,7 @@ def _combine_errors(failures: Sequence[SyncError], informers: Sequence[Syncing],
 
 
 class ChangeSignal:
-    """A condition variable for predicates. Calling `notify` costs almost nothing while no thread waits."""
+    """Lets threads wait until a predicate is true. Calling `notify` costs almost nothing while no thread waits."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -101,14 +102,18 @@ class ChangeSignal:
         return self._waiters
 
     def notify(self) -> None:
-        """Make waiting threads check their predicates again. Call it after the change."""
-        # Safe without the lock: a thread counts itself before it checks, so it sees the change or is notified.
+        """Make waiting threads check their predicates again. Call this after changing the state that they check."""
+        # Reading `_waiters` without the lock is safe. A waiting thread increments the counter before it checks its
+        # predicate, so that thread either sees the change or is notified.
         if self._waiters:
             with self._condition:
                 self._condition.notify_all()
 
     def wait(self, done: Callable[[], bool], timeout: float | None) -> None:
-        """Wait until `done()` returns True; it may raise to stop waiting. Raises `Timeout` after `timeout` seconds."""
+        """Wait until `done()` returns True, or raise `Timeout` after `timeout` seconds.
+
+        `done` may raise an exception to end the wait.
+        """
         deadline = Deadline(timeout, self._clock)
         with self._condition:
             self._waiters += 1

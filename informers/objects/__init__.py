@@ -1,4 +1,4 @@
-"""Kubernetes objects: the immutable `Object`, read-only views of its members, selectors, versions and timestamps.
+"""Kubernetes objects: the immutable `Object`, read-only views of its fields, selectors, versions and timestamps.
 
 The other packages of this project may import the names below. Users import from `informers`.
 """

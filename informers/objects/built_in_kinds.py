@@ -1,7 +1,8 @@
-"""What is known about kinds without asking a server: the stable built-in kinds, and how resources are named.
+"""Facts that need no discovery request: the properties of the stable built-in kinds, and the plural of a kind.
 
-The table `built_in_kinds.txt` is derived from the discovery documents and storage strategies of Kubernetes;
-tests/kube/built_in_types.py generates it. A line has the apiVersion, the kind, and words for its properties.
+The table `built_in_kinds.txt` is derived from the discovery documents and storage strategies of Kubernetes.
+tests/kube/built_in_types.py generates it. Each line has an apiVersion, a kind, and one word for each property of
+that kind.
 """
 
 import re
@@ -16,7 +17,7 @@ TRAITS: Mapping[tuple[str, str], Sequence[str]] = {
 
 
 def plural_of(kind: str) -> str:
-    """Return the regular English plural of a kind in lower case, which is the name of its resource."""
+    """Return the resource name for a kind, which is its regular English plural in lower case."""
     name = kind.lower()
     if name == "endpoints":
         return name

@@ -1,7 +1,7 @@
-"""The models of the official client: which kind they stand for, and how to create them.
+"""Finds the kind that a model class of the official Kubernetes client stands for, and creates model instances.
 
-The models are pydantic classes since release 37 of the client; before that, they are generated classes with an
-`openapi_types` table.
+Since release 37 of the official client, its models are pydantic classes. In earlier releases, they are generated
+classes with an `openapi_types` table.
 """
 
 from __future__ import annotations
@@ -14,7 +14,8 @@ import msgspec
 
 S = TypeVar("S")
 
-# The name of a model has its version and kind, but its group only where two groups use the same name.
+# The class name of a model contains the version and the kind, as in "V1Pod". It starts with the API group only if two
+# groups would otherwise use the same name, as in "EventsV1Event".
 _NAME = re.compile(r"([A-Za-z]*?)(V\d+(?:(?:alpha|beta)\d+)?)(\w+)")
 _KINDS_BY_GROUP = {
     "": (
@@ -55,8 +56,8 @@ _KINDS_BY_GROUP = {
 
 
 def official_kind(name: str) -> tuple[str, str] | None:
-    """Return (api_version, kind) for the name of a model, such as "EventsV1Event"; None if it is no known kind."""
-    if name == "V1Eviction":  # only the version tells it from that of lifecycle.k8s.io
+    """Return (api_version, kind) for the name of a model, such as "EventsV1Event", or None if the kind is unknown."""
+    if name == "V1Eviction":  # lifecycle.k8s.io also has an Eviction, and only the version tells the two apart
         return "policy/v1", "Eviction"
     if match := _NAME.fullmatch(name):
         prefix, version, kind = match.groups()
@@ -67,23 +68,25 @@ def official_kind(name: str) -> tuple[str, str] | None:
 
 
 def model_builder(cls: type[S]) -> Callable[[dict[str, Any]], S] | None:
-    """Return a function that creates a model from plain data; None if `cls` is not a model class."""
-    if hasattr(cls, "openapi_types"):  # unlike `model_validate`, their `from_dict` skips unknown fields
+    """Return a function that creates an instance of `cls` from plain data, or None if `cls` is not a model class."""
+    # For the official client's models, use `from_dict`, which skips unknown fields. `model_validate` does not.
+    if hasattr(cls, "openapi_types"):
         return getattr(cls, "from_dict", lambda data: _deserialize(cls, data))
-    if validate := getattr(cls, "model_validate_json", None):  # strict models take times and enums only from JSON
+    # Other pydantic models are validated from JSON, because strict models accept strings for times and enums only then.
+    if validate := getattr(cls, "model_validate_json", None):
         return lambda data: validate(msgspec.json.encode(data))
     return None
 
 
 class _Response:
-    """The only part of an HTTP response that the old deserializer reads."""
+    """A stand-in for an HTTP response. The deserializer of older official clients reads only its `data`."""
 
     def __init__(self, data: bytes) -> None:
         self.data = data
 
 
 def _deserialize(cls: type[S], data: dict[str, Any]) -> S:
-    """Create a generated model, which only the `ApiClient` of the same release can do."""
+    """Create an instance of a generated model class. Only the `ApiClient` of the same release can do that."""
     from kubernetes.client import ApiClient, Configuration
 
     api_client: Any = ApiClient(Configuration())

@@ -1,8 +1,9 @@
 """`Codec`: compresses the JSON of objects that resemble each other, such as the pods of a cluster.
 
-Each object is compressed separately, so that reading one does not need the others. What they have in common is in a
-dictionary, which consists of a few of them: a pod of 4 KB becomes 0.1 to 0.6 KB. zstd is part of Python 3.14; older
-versions need the package `backports.zstd`.
+Each object is compressed separately, so that it can be read without decompressing other objects. The text that the
+objects have in common is stored once, in a zstd dictionary that is built from a few sample objects. With this
+dictionary, a pod of 4 KB shrinks to between 0.1 and 0.6 KB. zstd is part of Python 3.14. Older versions need the
+package `backports.zstd`.
 """
 
 from __future__ import annotations
@@ -19,16 +20,16 @@ try:
         from compression import zstd
     else:
         from backports import zstd
-except ImportError:  # nothing is compressed then
+except ImportError:  # without zstd, objects stay uncompressed
     pass
 
-_MOST_BYTES = 32 << 10  # of examples in the dictionary; more hardly save anything
+_MOST_BYTES = 32 << 10  # limit for the sample JSON in the dictionary; a larger dictionary hardly saves more memory
 _BRACE = ord("{")
-_LEVEL = 1  # higher levels take longer and save nothing
+_LEVEL = 1  # higher compression levels take longer and do not make the objects smaller
 
 
 class Codec:
-    """Compresses JSON objects with a dictionary. Thread-safe."""
+    """Compresses JSON objects with a zstd dictionary. Thread-safe."""
 
     __slots__ = ("__weakref__", "_compress", "_dictionary")
 
@@ -39,18 +40,22 @@ class Codec:
         after_fork(self, Codec._after_fork)
 
     def _after_fork(self) -> None:
-        self._compress = zstd.ZstdCompressor(_LEVEL, zstd_dict=self._dictionary).compress  # it has a lock
+        # The compressor has an internal lock, which another thread may have held at the time of the fork.
+        self._compress = zstd.ZstdCompressor(_LEVEL, zstd_dict=self._dictionary).compress
 
     @classmethod
     def create(cls, examples: Sequence[bytes]) -> Codec | None:
-        """Create a codec for objects like these; sixteen are enough. Return None without zstd, or if they are too few
-        or too small for a dictionary.
+        """Create a codec for objects that resemble `examples`. Sixteen examples are enough.
+
+        Return None if zstd is not available, or if the examples are too few or too small to build a dictionary.
         """
         if zstd is None:
             return None
-        examples = sorted(examples, key=len)  # so that a large one cannot crowd out the others
+        # The content is cut off at a size limit. Sort by size, so that one large example cannot fill all of it.
+        examples = sorted(examples, key=len)
         content = b"".join(examples[::2])[:_MOST_BYTES]
-        # The other half shows how often what is not in the dictionary occurs.
+        # Half of the examples form the content of the dictionary. zstd uses the other half to gather statistics about
+        # the data that this content does not cover.
         try:
             return cls(zstd.finalize_dict(zstd.ZstdDict(content, is_raw=True), examples[1::2], 2 * _MOST_BYTES, _LEVEL))
         except (zstd.ZstdError, ValueError):
@@ -65,10 +70,10 @@ class Codec:
         return results
 
     def json(self, data: bytes) -> bytes:
-        """Return the JSON for which `compress` returned `data`."""
+        """Return the original JSON of `data`, which is a result of `compress`."""
         return data if is_json(data) else bytes(zstd.ZstdDecompressor(self._dictionary).decompress(data))
 
 
 def is_json(data: bytes) -> bool:
-    """Whether `data` is a JSON object and not compressed: a zstd frame does not begin with a brace."""
+    """Return whether `data` is an uncompressed JSON object. A zstd frame never begins with a brace."""
     return data[0] == _BRACE

@@ -1,10 +1,11 @@
 """`Compression`: decides when the objects that the informers of one client receive are compressed.
 
-New objects are likely to be read, by index functions, handlers and reconciles, so the newest megabyte stays as it
-is. The thread that adds more compresses the oldest ones first. That limits the uncompressed objects however many
-informers there are, and however far they are behind.
+New objects are likely to be read soon by index functions, handlers and reconciles, so the newest megabyte of objects
+stays uncompressed. When a thread adds objects beyond that limit, the same thread compresses the oldest objects. This
+bounds the memory of uncompressed objects, no matter how many informers there are or how far they lag behind.
 
-Objects must never refer to a `Compression`: the garbage collector does not track them and could not free the cycle.
+An `Object` must never refer to a `Compression`, because that would create a reference cycle. The garbage collector
+does not track `Object` instances, so it could not free the cycle.
 """
 
 from __future__ import annotations
@@ -21,13 +22,16 @@ from workqueue.fork import after_fork
 
 Compress = Callable[[Sequence[Object]], None]
 
-_NEWEST = 1 << 20  # bytes that stay uncompressed; older ones have left the CPU caches and take longer to compress
-_ENOUGH = 1 << 19  # bytes of one kind; less is not worth the memory for a dictionary
+# How many bytes of the newest objects stay uncompressed. With a higher limit, objects would have left the CPU caches
+# by the time they are compressed, and compressing them would take longer.
+_NEWEST = 1 << 20
+# A kind is compressed once its objects take this many bytes. Below that, a dictionary is not worth its own memory.
+_ENOUGH = 1 << 19
 _EXAMPLES = 16
 
 
 class Compression:
-    """The newest objects of all informers of a client. Thread-safe."""
+    """Tracks the newest objects of all informers of a client, and compresses them as they get older. Thread-safe."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -41,7 +45,10 @@ class Compression:
         self._bytes = sum(size for _, _, size in self._newest)
 
     def for_kind(self, name: Hashable) -> Compress:
-        """Return the function to call with new objects. Those of the same `name` share a dictionary."""
+        """Return the function that an informer calls with new objects.
+
+        Objects that are added under the same `name` share a zstd dictionary.
+        """
         with self._lock:
             return partial(self._add, self._kinds.setdefault(name, _Kind()))
 
@@ -60,7 +67,10 @@ class Compression:
 
 
 class _Kind:
-    """Compresses objects that resemble each other. The first ones wait until there are enough for a dictionary."""
+    """Compresses the objects of one kind.
+
+    The first objects stay uncompressed until there are enough of them to build a zstd dictionary.
+    """
 
     def __init__(self) -> None:
         self._lock = threading.Lock()

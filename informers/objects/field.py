@@ -12,25 +12,25 @@ _MOST_SHARED = 10_000
 
 
 class FieldReader:
-    """The field at `path`: a string, a list of strings, or null."""
+    """Reads the field at `path`, whose value must be a string, a list of strings, or null."""
 
     __slots__ = ("_decode", "_intern", "path")
 
     def __init__(self, path: Sequence[str]) -> None:
         self.path = tuple(path)
-        # Many objects have the same value, such as their node, and share the tuple to save memory.
+        # Many objects have the same value, such as the name of their node. To save memory, they share one result tuple.
         self._intern = lru_cache(_MOST_SHARED)(_tuple)
         type_: Any = str | list[str] | None
         for name in reversed(self.path):
-            # A struct with one field skips all others without creating objects for them.
+            # When msgspec decodes into a struct with one field, it skips all other fields without creating objects.
             struct = msgspec.defstruct("Field", [("value", type_, None)], gc=False, rename={"value": name})
             type_ = struct | None
         self._decode: Callable[[bytes], Any] = msgspec.json.Decoder(type_).decode
 
     def values(self, json: bytes) -> tuple[str, ...]:
-        """Return the distinct strings, none if the field is missing or null.
+        """Return the distinct strings in the field, or an empty tuple if the field is missing or null.
 
-        Raises msgspec.MsgspecError or UnicodeDecodeError for any other value.
+        Raises msgspec.MsgspecError or UnicodeDecodeError if the value is not a valid string or list of strings.
         """
         found = self._decode(json)
         for _ in self.path:

@@ -10,7 +10,10 @@ _MOST = 10_000
 
 
 class StringInterner(dict[str, str]):
-    """``shared[text]`` returns the first string equal to `text`. Cleared when it becomes too large. Thread-safe."""
+    """A dict in which ``interner[text]`` returns the first string that it has seen that is equal to `text`.
+
+    The dict is cleared when it becomes too large. Thread-safe.
+    """
 
     __slots__ = ()
 

@@ -1,8 +1,8 @@
-"""Models: classes that stand for a kind, and their conversion from and to JSON. Pure functions.
+"""Converts models from and to JSON. A model is a class that stands for a kind. All functions here are pure.
 
-A model is a model or resource of lightkube, a model of the official client, or a msgspec struct, dataclass or pydantic
-model with a class attribute ``api_version``. They are recognized by their attributes, so none of these libraries is
-imported here.
+The supported classes are the models and resources of lightkube, the models of the official client, and any msgspec
+struct, dataclass or pydantic model that has a class attribute ``api_version``. This module recognizes them by their
+attributes, so it does not import lightkube, the official client or pydantic.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ OBJECT = Rule(
 ObjectLike: TypeAlias = Annotated[Mapping[str, Any] | Model, OBJECT]
 """A Kubernetes object in any form: an `Object`, an instance of a model class, or a dict."""
 
-# The server requires six digits after the second in these fields, but encoders omit them if they are all 0.
+# The server requires six fractional digits in these timestamps, but encoders omit the fraction if it is zero.
 _MICRO_TIMES = {
     "Event": ["eventTime", "series.lastObservedTime"],
     "Lease": ["spec.acquireTime", "spec.renewTime"],
@@ -69,9 +69,9 @@ def kind_of(kind: Kind) -> GroupVersionKind:
     >>> kind_of(Widget)
     GroupVersionKind(api_version='example.com/v1', kind='Widget')
 
-    :param kind: a model class, or a pair (api_version, kind). A class of your own stands for the kind of its name,
-        unless it has a class attribute ``kind``
-    :raises TypeError: it is neither
+    :param kind: a model class, or a pair (api_version, kind). For a class of your own, the kind is the class attribute
+        ``kind`` if there is one, and otherwise the name of the class
+    :raises TypeError: `kind` is neither a model class nor such a pair
     """
     if (parsed := _parse_kind(kind)) is None:
         raise TypeError(f"kind: expected {KIND_RULE.expected}, got {brief_repr(kind)}")
@@ -80,13 +80,14 @@ def kind_of(kind: Kind) -> GroupVersionKind:
 
 def _parse_kind(kind: Any) -> GroupVersionKind | None:
     match _declared_kind(kind) if isinstance(kind, type) else kind:
-        case str(api_version), str(name) if api_version.islower() and name:  # which rejects ("Pod", "v1")
+        # An API version is in lower case, so a swapped pair such as ("Pod", "v1") is rejected.
+        case str(api_version), str(name) if api_version.islower() and name:
             return GroupVersionKind(api_version, name)
     return None
 
 
 def as_kind(api_version: Kind | str, kind: str | None = None) -> GroupVersionKind:
-    """Like `kind_of`, but also accepts two strings."""
+    """Return the kind like `kind_of`, but also accept the API version and the kind as two separate strings."""
     given: Any = api_version if kind is None else (api_version, kind)
     return kind_of(given)
 
@@ -100,13 +101,15 @@ def _declared_kind(cls: type[Any]) -> tuple[str, str] | None:
         if base.__module__.startswith("kubernetes.client.") and "kind" in getattr(base, "attribute_map", ()):
             return official_kind(base.__name__)
         if base.__module__.startswith("lightkube.models.") and (set_kind := vars(base).get("__post_init__")):
-            set_kind(instance := SimpleNamespace())  # a real instance would need all required fields
+            # lightkube sets both values in `__post_init__`. Call it on a dummy, because a real instance would need
+            # values for all required fields.
+            set_kind(instance := SimpleNamespace())
             return instance.apiVersion, instance.kind
     return None
 
 
 def kind_name(obj: object) -> str:
-    """Return the kind that an object or a model class declares, such as "Pod"; "" if it declares none."""
+    """Return the kind that an object or a model class declares, such as "Pod", or "" if it declares no kind."""
     if isinstance(obj, Mapping):
         kind = obj.get("kind") or ""
         return "" if kind == "PartialObjectMetadata" else str(kind)
@@ -115,9 +118,10 @@ def kind_name(obj: object) -> str:
 
 
 def expect_field(obj: object, path: str) -> None:
-    """Raise TypeError if `obj` is a model whose class lacks a field, such as "metadata.ownerReferences".
+    """Raise TypeError if `obj` is a model whose class lacks the field at `path`, such as "metadata.ownerReferences".
 
-    A model drops the fields that its class lacks. A helper that reads such a field would conclude that it is empty.
+    When an object is decoded into a model, the fields that the class does not declare are dropped. Without this check,
+    a helper that reads such a field would wrongly conclude that the field is empty.
     """
     section, _, name = path.partition(".")
     fields = None if isinstance(obj, Mapping) else getattr(obj, section, None)
@@ -128,18 +132,21 @@ def expect_field(obj: object, path: str) -> None:
 
 
 def from_object(obj: Mapping[str, Any], cls: type[ModelT]) -> ModelT:
-    """Return a new model of an object. Fields that the class does not know are skipped.
+    """Convert an object to a new instance of a model class. Fields that the class does not declare are skipped.
 
     :param obj: an `Object` or a manifest
     :param cls: a model class; or `Object`, which needs no conversion
-    :raises MalformedObjectError: the object does not match the class; the message has the path
+    :raises MalformedObjectError: the object does not match the class; the message gives the path of the invalid field
     """
     obj = Object.from_dict(obj)
     return cast(ModelT, obj) if cls is Object else obj.decode(cls)
 
 
 def as_mapping(obj: object) -> Mapping[str, Any]:
-    """Return the fields of an object under their names in JSON. A mapping is not copied. Raises TypeError."""
+    """Return an object as a mapping whose keys are the JSON field names.
+
+    An object that already is a mapping is returned without copying. Raises TypeError if `obj` is not an object.
+    """
     if isinstance(obj, Mapping):
         return obj
     checked.value(obj, "obj", OBJECT)
@@ -147,9 +154,10 @@ def as_mapping(obj: object) -> Mapping[str, Any]:
 
 
 def as_object(obj: ObjectLike, argument: str = "obj") -> Object:
-    """Return an object in any form as an `Object`. Every helper that takes an object uses this or `as_mapping`.
+    """Convert a model or a dict to an `Object`. An `Object` is returned unchanged.
 
-    Raises TypeError for any other value, and MalformedObjectError for an object without metadata.
+    Every helper that takes an object converts it with this function or with `as_mapping`. Raises TypeError for a value
+    of any other type, and MalformedObjectError for an object without metadata.
     """
     if isinstance(obj, Object):
         return obj
@@ -163,10 +171,10 @@ def as_object(obj: ObjectLike, argument: str = "obj") -> Object:
 def to_json(model: object) -> dict[str, Any]:
     """Return a model as a new dict of plain data, with apiVersion and kind if its class stands for a kind.
 
-    Fields that are None are omitted. In a dict, None is kept.
+    Fields of a model are omitted if they are None. None values inside a dict are kept.
 
-    :param model: a model or a part of one; or a mapping, which may contain models
-    :raises TypeError: it cannot be converted to a JSON object
+    :param model: a model, a nested part of a model, or a mapping that may contain models
+    :raises TypeError: `model` cannot be converted to a JSON object
     """
     data = _to_builtins(model)
     if not isinstance(data, dict):
@@ -181,12 +189,15 @@ def to_json(model: object) -> dict[str, Any]:
             fields[name] = format_micro_time(micros)
     if data.get("status") == {} and _omits_empty_status(cast(Any, type(model))):
         del data["status"]
-    data.pop("api_version", None)  # a dataclass with an annotation on it has it as a field
+    data.pop("api_version", None)  # in a dataclass, a type annotation turns this class attribute into a field
     return data | {"apiVersion": data.get("apiVersion") or api_version, "kind": data.get("kind") or kind}
 
 
 def _omits_empty_status(cls: type[Any]) -> bool:
-    """Whether a struct omits its defaults, and creates that of its status. msgspec does not recognize such a one."""
+    """Return whether `cls` is a struct with `omit_defaults` whose status field has a default factory.
+
+    msgspec does not recognize a status from such a factory as the default, so it encodes the empty status anyway.
+    """
     return (
         issubclass(cls, msgspec.Struct)
         and cls.__struct_config__.omit_defaults
@@ -198,7 +209,7 @@ def _to_builtins(value: Any) -> Any:
     if isinstance(value, Object):
         return value.to_dict()
     encoded = _encode(value)
-    data = msgspec.json.decode(encoded)  # `msgspec.to_builtins` would keep tuples
+    data = msgspec.json.decode(encoded)  # `msgspec.to_builtins` would not turn tuples into lists
     if b"null" in encoded:
         _omit_none(value, data)
     return data
@@ -217,7 +228,7 @@ _encode = msgspec.json.Encoder(enc_hook=_encode_foreign).encode
 
 
 def _omit_none(value: Any, data: Any) -> None:
-    """Remove from `data`, the JSON of `value`, all fields of structs and dataclasses that are None."""
+    """Remove the struct and dataclass fields that are None from `data`, which is the decoded JSON of `value`."""
     if isinstance(data, list) and isinstance(value, list | tuple):
         for item, encoded in zip(value, data, strict=True):
             _omit_none(item, encoded)
@@ -233,7 +244,7 @@ def _omit_none(value: Any, data: Any) -> None:
 
 
 def _field_names(value: Any) -> Iterable[tuple[str, str]]:
-    """Return the names of the fields of a struct or dataclass, in Python and in JSON."""
+    """Return a pair (Python name, JSON name) for each field of a struct or dataclass."""
     if hasattr(value, "__struct_fields__"):
         return zip(value.__struct_fields__, value.__struct_encode_fields__, strict=True)
     return [(field.name, field.name) for field in dataclasses.fields(value)] if dataclasses.is_dataclass(value) else ()

@@ -1,7 +1,7 @@
-"""The rules for namespaces and for the names in keys. The library and the command line both use them. Pure.
+"""Validates namespaces and object names, for both the library and the command line. All functions here are pure.
 
-A wrong namespace causes no error on a server: a list is empty, and a cache syncs without any object. So a namespace
-that cannot exist is rejected before it is used.
+An API server reports no error when a client lists an invalid namespace. The list is simply empty, and a cache syncs
+without any objects. So this module rejects a namespace that cannot exist before it is used.
 """
 
 from __future__ import annotations
@@ -19,24 +19,25 @@ Namespaces: TypeAlias = str | Sequence[str] | None
 
 _DNS_LABEL = re.compile(r"[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?")  # RFC 1123
 NAMESPACE_SYNTAX = "the name of one namespace (1 to 63 lower-case letters, digits and '-', with no '-' at either end)"
-"""What `is_namespace` accepts, for error messages."""
+"""A description of the names that `is_namespace` accepts, for error messages."""
 
 
 def is_namespace(name: str) -> bool:
-    """Whether a namespace can have this name, like apimachinery's ``ValidateNamespaceName``."""
+    """Return whether `name` is a valid namespace name, like apimachinery's ``ValidateNamespaceName``."""
     return _DNS_LABEL.fullmatch(name) is not None
 
 
 def check_namespace(name: str, argument: str = "namespace") -> None:
-    """Raise InvalidNameError unless a namespace can have this name."""
+    """Raise InvalidNameError unless `name` is a valid namespace name."""
     if not is_namespace(name):
         raise InvalidNameError(f"{argument}: expected {NAMESPACE_SYNTAX}, got {brief_repr(name)}")
 
 
 def as_namespace(namespace: str | None) -> str | None:
-    """Return the name of one namespace, or None for all. As in client-go, "" also means all.
+    """Validate a namespace argument, and return the name, or None for all namespaces.
 
-    Raises TypeError and InvalidNameError.
+    As in client-go, "" also means all namespaces. Raises TypeError if the argument is not a string or None, and
+    InvalidNameError if the name is invalid.
     """
     if namespace is None or namespace == "":
         return None
@@ -46,7 +47,10 @@ def as_namespace(namespace: str | None) -> str | None:
 
 
 def as_namespaces(namespaces: Namespaces, argument: str = "namespace") -> tuple[str, ...] | None:
-    """Return the sorted names of one or several namespaces, or None for all. Raises ValueError."""
+    """Return the sorted names of one or several namespaces, or None for all namespaces.
+
+    Raises ValueError if the sequence is empty or a name is invalid.
+    """
     if namespaces is None or namespaces == "":
         return None
     names = (namespaces,) if isinstance(namespaces, str) else tuple(sorted(set(namespaces)))
@@ -60,13 +64,16 @@ def as_namespaces(namespaces: Namespaces, argument: str = "namespace") -> tuple[
 
 
 def check_name(what: str, name: str) -> None:
-    """Raise InvalidNameError unless `name` is one segment of a path, like client-go's ``IsValidPathSegmentName``."""
+    """Raise InvalidNameError unless `name` is a valid URL path segment, like client-go's ``IsValidPathSegmentName``."""
     if name in ("", ".", "..") or "/" in name or "%" in name:
         raise InvalidNameError(f"{what} {brief_repr(name)}: must not be empty, '.' or '..', or contain '/' or '%'")
 
 
 def check_scope(key: ObjectKey, kind: str, *, namespaced: bool) -> None:
-    """Raise ScopeError or InvalidNameError unless an object of the kind can be in the namespace of `key`."""
+    """Check that `key` has a valid namespace if the kind is namespaced, and no namespace if it is cluster-scoped.
+
+    Raises ScopeError if the namespace is missing or not allowed, and InvalidNameError if its name is invalid.
+    """
     if namespaced and not key.namespace:
         raise ScopeError(f"{kind} {key.name!r} needs a namespace, in its metadata or in a key 'namespace/name'")
     if not namespaced and key.namespace:

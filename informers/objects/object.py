@@ -1,13 +1,13 @@
 """`Object`: an immutable Kubernetes object, backed by the JSON that the server sent.
 
-Most objects in a cache are never read, so an object consists of its JSON and what identifies it (key, uid,
-resourceVersion). Everything else is decoded when it is first accessed. Decoded fields are kept in a `FieldCache`,
-a bounded cache shared by many objects, not in the object. Instances are msgspec structs that the garbage collector
-does not track, because they cannot be part of a reference cycle. Informers compress the JSON of the objects in their
-caches, which does not change what an object returns.
+Most objects in a cache are never read, so an object stores only its JSON, its key, its uid and its resourceVersion.
+Everything else is decoded when it is first accessed. Decoded fields are not kept in the object but in a `FieldCache`,
+a bounded cache that many objects share. Instances are msgspec structs that the garbage collector does not track,
+because they cannot be part of a reference cycle. Informers compress the JSON of the objects in their caches.
+Compression does not change the values that an object returns.
 
-`informers/rest/decoder.py` creates objects from lists and watches; `Object.from_dict` and `from_bytes` create single
-ones.
+`informers/rest/decoder.py` creates objects from list and watch responses. `Object.from_dict` and `from_bytes` create
+a single object.
 """
 
 from __future__ import annotations
@@ -57,9 +57,10 @@ class OwnerReference(msgspec.Struct, frozen=True, gc=False):
 
 
 class _ObjectMeta(msgspec.StructMeta, ABCMeta):
-    """Allows a struct to be a `Mapping`."""
+    """A metaclass that lets a class inherit from both `msgspec.Struct` and `Mapping`."""
 
-    __instancecheck__ = type.__instancecheck__  # that of ABCMeta is slow, and there are no virtual subclasses
+    # The instance check of ABCMeta is slow. It is only needed for virtual subclasses, and `Object` has none.
+    __instancecheck__ = type.__instancecheck__
 
 
 class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=True, gc=False, eq=False):
@@ -78,7 +79,7 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
     ('a', 'edge-1')
     """
 
-    _data: bytes  # the JSON, or what the source's codec compressed it to
+    _data: bytes  # the JSON, either plain or compressed with `source.codec`
     key: ObjectKey
     uid: str
     resource_version: str
@@ -99,10 +100,10 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         """Create an object from a mapping, which is copied. Dates and other types are encoded as msgspec does.
 
         :param d: a manifest with ``metadata``. It needs no name, because the server may generate one.
-        :param api_version: used if the manifest has none
-        :param kind: used if the manifest has none
+        :param api_version: the apiVersion to use if the manifest has none
+        :param kind: the kind to use if the manifest has none
         :param managed_fields: keep metadata.managedFields
-        :param source: the `source` of another object, to share its kind and its cache of decoded fields
+        :param source: the `source` of another object, whose kind and cache of decoded fields the new object will share
         :raises MalformedObjectError: the manifest has no metadata or is invalid
         """
         if isinstance(d, Object):
@@ -127,10 +128,10 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         """Create an object from JSON.
 
         :param b: a manifest with ``metadata``, in UTF-8
-        :param api_version: used if the manifest has none
-        :param kind: used if the manifest has none
+        :param api_version: the apiVersion to use if the manifest has none
+        :param kind: the kind to use if the manifest has none
         :param managed_fields: keep metadata.managedFields
-        :param source: the `source` of another object, to share its kind and its cache of decoded fields
+        :param source: the `source` of another object, whose kind and cache of decoded fields the new object will share
         :raises MalformedObjectError: the manifest has no metadata or is invalid
         """
         if source is None:
@@ -192,14 +193,14 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
             return False
         return self._json_with_kind() == other._json_with_kind() or self.to_dict() == other.to_dict()
 
-    def __ne__(self, other: object) -> bool:  # msgspec.Struct has its own, which ignores __eq__
+    def __ne__(self, other: object) -> bool:  # the __ne__ inherited from msgspec.Struct would ignore our __eq__
         return not self == other
 
     def __hash__(self) -> int:
         return hash((self.key, self.uid, self.resource_version))
 
     def __or__(self, other: Mapping[str, Any]) -> dict[str, Any]:
-        """The union is a new dict of plain data."""
+        """Return the union of both mappings as a new dict of plain data."""
         if not isinstance(other, Mapping):
             return NotImplemented
         return {**self.to_dict(), **thaw(other)}
@@ -233,7 +234,8 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
     def raw(self) -> bytes:
         """The JSON as it was received, by default without managedFields."""
         data = self._data
-        return data if is_json(data) else self.source.codec.json(data)  # type: ignore[union-attr]  # which made it
+        # Compressed data implies that the source has a codec, because that codec compressed it.
+        return data if is_json(data) else self.source.codec.json(data)  # type: ignore[union-attr]
 
     def to_dict(self) -> dict[str, Any]:
         """Return the whole object as a new dict, including apiVersion and kind.
@@ -258,12 +260,12 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
     def decode(self, type: type[S]) -> S:
         """Decode the object into a type that msgspec supports, or into a model class of the official client.
 
-        Always returns a new value. With a msgspec type, this is one pass over the JSON that skips all fields that
-        the type does not have, so a small struct is the fastest way to read a nested field (in an index function, for
-        example).
+        Always returns a new value. With a msgspec type, decoding takes one pass over the JSON and skips all fields
+        that the type does not declare. A small struct is therefore the fastest way to read a nested field, for example
+        in an index function.
 
         :param type: a struct, a dataclass, a TypedDict, or a model such as ``V1Pod``
-        :raises MalformedObjectError: the object does not match the type; the message has the path
+        :raises MalformedObjectError: the object does not match the type; the message gives the path of the field
         """
         try:
             struct: Any = type
@@ -276,7 +278,7 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
             return msgspec.json.decode(self._json_with_kind(), type=type)
         except (*BROKEN, ValueError) as error:
             name = type if get_origin(type) else getattr(type, "__name__", type)
-            if self._is_secret():  # the error may quote a value
+            if self._is_secret():  # the error message may quote a value from the Secret
                 raise MalformedObjectError(f"{self!r} as {name}: {redact_secret_message(str(error))}") from None
             raise MalformedObjectError(f"{self!r} as {name}: {error}") from error
 
@@ -287,7 +289,10 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
             return self.source.kind == "Secret"
 
     def _json_with_kind(self) -> bytes:
-        """Return the JSON with the defaults added at the front, where the object's own fields override them."""
+        """Return the JSON with the source's apiVersion and kind inserted at the front.
+
+        If the JSON already has these fields, its own values take precedence, because they come later.
+        """
         defaults = self.source.defaults()
         return _encode(defaults)[:-1] + b"," + self.raw[1:] if defaults else self.raw
 
@@ -324,7 +329,7 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         return metadata
 
     def _of_metadata(self, name: str, expected: type[S]) -> S | None:
-        """Return a field as plain data, which is shared with other readers."""
+        """Return a metadata field as plain data. The value is not copied, so it is shared with other readers."""
         value = self["metadata"]._data.get(name)
         if value is None or type(value) is expected:
             return value
@@ -362,7 +367,7 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
 
     @property
     def owner_references(self) -> tuple[OwnerReference, ...]:
-        """The owners, in order."""
+        """The entries of metadata.ownerReferences, in order."""
         return tuple(map(self._owner, self._of_metadata("ownerReferences", list) or ()))
 
     def _owner(self, reference: Any) -> OwnerReference:
@@ -390,7 +395,7 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
 
 
 def _ignores_kind(struct: Any) -> bool:
-    """Whether a struct has neither kind nor apiVersion, so that it can be decoded from JSON without them."""
+    """Return whether a struct has no kind, apiVersion or tag field, so that its JSON needs no kind or apiVersion."""
     names = struct.__struct_encode_fields__
     return not ("kind" in names or "apiVersion" in names or struct.__struct_config__.tag_field)
 
@@ -400,7 +405,7 @@ def _restore(raw: bytes, api_version: str, kind: str) -> Object:
 
 
 class _Identity(msgspec.Struct, gc=False):
-    """The only metadata that is decoded for every object. Null means absent, as everywhere in Kubernetes."""
+    """The metadata fields that are decoded for every object. As everywhere in Kubernetes, null means absent."""
 
     name: str | None = None
     namespace: str | None = None
@@ -413,18 +418,23 @@ decode_identity = msgspec.json.Decoder(_Identity).decode
 
 
 def encode_compactly(value: Any) -> bytes:
-    """Return JSON for keeping. What msgspec returns may take half as much memory again as its length."""
+    """Encode a value as JSON that will be stored for a long time.
+
+    The result is copied, because the bytes object that msgspec returns may occupy 1.5 times its length in memory.
+    """
     return memoryview(_encode(value)).tobytes()
 
 
 def build(
     fields: dict[str, msgspec.Raw], source: ObjectSource, *, managed_fields: bool = False, drop_kind: bool = False
 ) -> Object:
-    """Create an object from its undecoded fields. The fields must not be used afterwards.
+    """Create an object from its undecoded fields. The caller must not use `fields` afterwards.
 
-    Without `managed_fields`, metadata is split again to remove them, which costs a copy of the JSON. `drop_kind`
-    removes kind and apiVersion from the JSON, for responses in another form than the object's own
-    (PartialObjectMetadata). Raises KeyError if there is no metadata, and msgspec.MsgspecError if it cannot be decoded.
+    Unless `managed_fields` is set, metadata.managedFields is removed. That requires splitting the metadata into its
+    fields, which costs a copy of the JSON. `drop_kind` removes kind and apiVersion from the JSON. It is meant for
+    PartialObjectMetadata responses, in which these fields do not name the object's real kind.
+
+    Raises KeyError if there is no metadata, and msgspec.MsgspecError if the metadata cannot be decoded.
     """
     own = decode_identity(fields["metadata"])
     if own.managedFields and not managed_fields:
@@ -444,7 +454,10 @@ def build(
 
 
 def share_key(obj: Object, old: Object) -> None:
-    """Let an object use the key of the one that it replaces. Dicts keep the first key, so there would be two copies."""
+    """Make `obj` use the same key instance as `old`, the object that it replaces, to save memory.
+
+    A dict keeps its original key when a value is replaced, so there would otherwise be two copies of the key.
+    """
     if obj.key == old.key:
         force_setattr(obj, "key", old.key)
 
@@ -452,7 +465,7 @@ def share_key(obj: Object, old: Object) -> None:
 def compress(objects: Sequence[Object], codec: Codec) -> None:
     """Compress objects in place, where that makes them smaller. Other threads may read them meanwhile.
 
-    `codec` is for those whose source has none yet.
+    Each object is compressed with the codec of its source. A source that has no codec yet adopts `codec`.
     """
     for source, group in groupby(objects, attrgetter("source")):
         due = [*group]

@@ -1,4 +1,4 @@
-"""What the status of a pod says about why it does not run. Pure."""
+"""Pure functions that read the status of a pod to explain why the pod is not running."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ _WAITING_ERRORS = (CRASH_LOOP, *_PULL_ERRORS, _CONFIG_ERROR, "CreateContainerErr
 
 
 def find_problem(pod: Object, *, brief: bool = False) -> tuple[str, str] | None:
-    """Return the reason and the message of what keeps an active pod from running; None if nothing is known to.
+    """Return (reason, message) for the problem that keeps an active pod from running, or None if none is known.
 
-    :param brief: leave out the kubelet's words where they change with each attempt, or may quote the environment
+    :param brief: omit the kubelet's own message where it changes with each attempt or may quote environment variables
     """
     status = pod.get("status") or {}
     for container in container_statuses(status):
@@ -28,9 +28,11 @@ def find_problem(pod: Object, *, brief: bool = False) -> tuple[str, str] | None:
         if reason in _WAITING_ERRORS:
             detail = last_exit(container) or waiting.get("message") or ""
             if brief and reason == _CONFIG_ERROR:
-                detail = waiting.get("message") or ""  # names the missing Secret or key
+                detail = waiting.get("message") or ""  # this message names the missing Secret or key
             elif brief and (detail := last_exit(container)):
-                reason = CRASH_LOOP  # a command that cannot be started alternates between this and RunContainerError
+                # If the command cannot be started, the kubelet alternates between CrashLoopBackOff and
+                # RunContainerError. Report the same reason for both.
+                reason = CRASH_LOOP
             return reason, f"{describe_container(pod, container)} is in {reason}{_tail(detail)}"
         if (crash := _crash(pod, container)) is not None:
             return crash
@@ -54,7 +56,7 @@ def failure_message(pod: Object) -> str:
 
 
 def disruption_of(status: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return the condition DisruptionTarget if it is True; empty otherwise."""
+    """Return the DisruptionTarget condition of a pod if its status is True, and otherwise an empty mapping."""
     for condition in status.get("conditions") or ():
         if condition.get("type") == "DisruptionTarget" and condition.get("status") == "True":
             return dict(condition)
@@ -62,25 +64,29 @@ def disruption_of(status: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 def container_statuses(status: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """Return the statuses of the init containers and the containers in the status of a pod."""
+    """Return the init container statuses and the container statuses from the status of a pod."""
     return [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
 
 
 def describe_container(pod: Object, container: Mapping[str, Any]) -> str:
-    """Return the beginning of a message about the container with this status."""
+    """Return a prefix for messages about a container, such as "pod web: init container setup".
+
+    `container` is an entry of the pod's container statuses.
+    """
     return f"pod {pod.name}: {'init ' * _is_init(pod, container)}container {container.get('name')}"
 
 
 def last_exit(container: Mapping[str, Any]) -> str:
-    """Return how the previous run of a container has ended; empty if there was none."""
+    """Describe how the previous run of a container ended. Return "" if there was no previous run."""
     ended = (container.get("lastState") or {}).get("terminated") or {}
     return _exit(ended) if ended else ""
 
 
 def _crash(pod: Object, container: Mapping[str, Any]) -> tuple[str, str] | None:
-    """Return the problem of a container that has exited although its work is not done.
+    """Return (reason, message) if a container has failed, or has exited although it should keep running.
 
-    In a crash loop, a kubelet alternates between the states terminated and waiting. Both get the same message.
+    In a crash loop, the container alternates between the states terminated and waiting. This function gives the
+    terminated state the same message that `find_problem` gives the waiting state.
     """
     ended = (container.get("state") or {}).get("terminated")
     if not ended:

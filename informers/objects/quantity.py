@@ -6,7 +6,7 @@ import math
 import re
 from decimal import MAX_EMAX, Context, Decimal
 
-# The grammar of k8s.io/apimachinery/pkg/api/resource: a number has a unit or an exponent, never both.
+# The grammar of k8s.io/apimachinery/pkg/api/resource. A number may have a unit or an exponent, but never both.
 _QUANTITY = re.compile(r"([+-]?(?:\d+(?:\.\d*)?|\.\d+))(?:([KMGTPE]i|[numkMGTPE])|[eE]([+-]?)0*(\d{1,19}))?", re.ASCII)
 _UNITS = {unit: Decimal(1000) ** power for power, unit in enumerate([*"num", "", *"kMGTPE"], start=-3)}
 _UNITS |= {f"{unit}i": Decimal(1024) ** power for power, unit in enumerate("KMGTPE", start=1)}
@@ -15,7 +15,10 @@ _LIMIT = Decimal(2**63 - 1)
 
 
 def parse_quantity(quantity: str | int) -> int:
-    """Return the value of a quantity such as 512Mi, rounded up and capped to 64 bits. Raises ValueError."""
+    """Return the value of a quantity such as 512Mi, rounded up and capped to the range of a 64-bit integer.
+
+    Raises ValueError if the quantity is invalid.
+    """
     return math.ceil(max(-_LIMIT, min(exact_quantity(quantity), _LIMIT)))
 
 
@@ -27,5 +30,6 @@ def exact_quantity(quantity: str | int) -> Decimal:
     number, unit, sign, digits = match.groups("")
     if unit:
         return _ARITHMETIC.multiply(Decimal(number), _UNITS[unit])
-    exponent = (int(sign + (digits or "0")) + 2**31) % 2**32 - 2**31  # Kubernetes keeps only its lower 32 bits
+    # Kubernetes truncates the exponent to a signed 32-bit integer.
+    exponent = (int(sign + (digits or "0")) + 2**31) % 2**32 - 2**31
     return Decimal(f"{number}e{exponent}")

@@ -39,7 +39,7 @@ _EXPRESSION_OPERATORS: Mapping[str, LabelOperator] = {
 
 @contextmanager
 def _naming(argument: str) -> Iterator[None]:
-    """Begin the message of a SelectorError with the name of the argument."""
+    """Prefix the message of a SelectorError that the block raises with the name of the argument."""
     try:
         yield
     except SelectorError as error:
@@ -64,7 +64,7 @@ def _check_value(key: str, value: object) -> None:
 
 
 def _integer(text: str) -> int | None:
-    """Parse a 64-bit integer like the API server: ASCII digits with an optional sign."""
+    """Parse a 64-bit integer as the API server does: ASCII digits with an optional sign. Return None if invalid."""
     if not re.fullmatch(r"[+-]?[0-9]+", text):
         return None
     number = int(text) if len(text) <= 20 else 1 << 64
@@ -80,7 +80,7 @@ class LabelRequirement:
     values: frozenset[str] = frozenset()
 
     def matches(self, labels: Mapping[str, str]) -> bool:
-        """Whether these labels satisfy the condition. ``notin`` is also satisfied if the label is absent."""
+        """Return whether the labels satisfy the condition. ``notin`` is also satisfied if the label is absent."""
         value = labels.get(self.key)
         match self.operator:
             case "in":
@@ -128,7 +128,10 @@ class _Expression(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class _Structured(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
-    """A selector in a spec. If unknown fields were ignored, a misspelled selector would select everything."""
+    """The structured form of a selector, as in the spec of a Deployment.
+
+    Unknown fields are rejected. If they were ignored, a selector with a misspelled field would select everything.
+    """
 
     match_labels: dict[str, str] | None = None
     match_expressions: list[_Expression] | None = None
@@ -143,7 +146,7 @@ class LabelSelector:
     sorted by key.
 
     :param requirements: the parsed conditions; to create a selector from text or a dict, call `LabelSelector.of`
-    :param impossible: the selector matches nothing
+    :param impossible: whether the selector matches nothing, regardless of its conditions
     """
 
     requirements: tuple[LabelRequirement, ...] = ()
@@ -151,12 +154,15 @@ class LabelSelector:
 
     @classmethod
     def of(cls, selector: Labels, argument: str = "selector") -> LabelSelector:
-        """Convert a selector in any form. Every function that takes a label selector uses this.
+        """Convert any supported form of a label selector to a `LabelSelector`.
+
+        Every function that takes a label selector converts it with this method.
 
         :param selector: text such as ``"app=web"``; a mapping or model with matchLabels and matchExpressions, as in a
-            Deployment; or labels such as ``{"app": "web"}``, as in a Service. None or an empty one matches everything
-        :param argument: its name, for the error
-        :raises TypeError: it has none of these forms
+            Deployment; or labels such as ``{"app": "web"}``, as in a Service. None and an empty selector match
+            everything
+        :param argument: the name of the caller's argument, for error messages
+        :raises TypeError: `selector` has none of these forms
         :raises SelectorError: a key, value or operator is invalid
         """
         if isinstance(selector, LabelSelector):
@@ -180,7 +186,7 @@ class LabelSelector:
     def parse(cls, text: str) -> LabelSelector:
         """Parse the text form, like apimachinery's ``labels.Parse``.
 
-        :param text: such as ``"app=web,tier in (a,b),!canary"``; empty matches everything
+        :param text: a selector such as ``"app=web,tier in (a,b),!canary"``; the empty string matches everything
         :raises SelectorError: the text is invalid; the message says what was expected
         """
         try:
@@ -192,9 +198,9 @@ class LabelSelector:
     def from_dict(cls, selector: Mapping[str, Any] | None) -> LabelSelector:
         """Parse the structured form, like apimachinery's ``LabelSelectorAsSelector``.
 
-        :param selector: a mapping with matchLabels and matchExpressions, both optional. An empty one matches
+        :param selector: a mapping with matchLabels and matchExpressions, both optional. An empty mapping matches
             everything, and None matches nothing. For plain labels, as in a Service, use `of`
-        :raises SelectorError: the mapping has another field, or a key, value or operator is invalid
+        :raises SelectorError: the mapping has any other field, or a key, value or operator is invalid
         """
         if selector is None:
             return cls.nothing()
@@ -220,14 +226,15 @@ class LabelSelector:
         return not self.requirements and not self.impossible
 
     def matches(self, labels: Mapping[str, str] | None) -> bool:
-        """Whether the selector matches these labels.
+        """Return whether the selector matches these labels.
 
-        :param labels: those of an object; None means that it has none
+        :param labels: the labels of an object; None means that the object has no labels
         """
         if self.impossible:
             return False
         labels = labels or {}
-        # The fields of a whole object would pass for labels, and then match every selector such as "tier!=db".
+        # Reject a whole object. It is a mapping too, so its fields would be mistaken for labels, and it would match
+        # every negative selector such as "tier!=db".
         expect(not isinstance(labels, Object), "labels", "the labels of an object, not the object", labels)
         return all(requirement.matches(labels) for requirement in self.requirements)
 
@@ -323,14 +330,14 @@ class _Parser:
 
 @dataclass(frozen=True, slots=True)
 class FieldRequirement:
-    """One condition on one field, given by its dotted path: equal or not equal to a string."""
+    """A condition that a field, given by its dotted path, is equal or not equal to a string."""
 
     field: str
     value: str
     equal: bool = True
 
     def matches(self, obj: Mapping[str, Any]) -> bool:
-        """Whether the object satisfies the condition. A missing field counts as the empty string."""
+        """Return whether the object satisfies the condition. A missing field counts as the empty string."""
         return (field_text(obj, self.field) == self.value) is self.equal
 
     def __str__(self) -> str:
@@ -350,11 +357,11 @@ class FieldSelector:
 
     @classmethod
     def of(cls, selector: Fields, argument: str = "field_selector") -> FieldSelector:
-        """Convert a selector in any form.
+        """Convert any supported form of a field selector to a `FieldSelector`.
 
-        :param selector: text for `parse`, or None, which matches everything
-        :param argument: its name, for the error
-        :raises TypeError: it is something else
+        :param selector: a `FieldSelector`, text for `parse`, or None, which matches everything
+        :param argument: the name of the caller's argument, for error messages
+        :raises TypeError: `selector` has none of these forms
         """
         expect(isinstance(selector, Fields), argument, 'a selector such as "spec.nodeName=edge-1"', selector)
         with _naming(argument):
@@ -363,10 +370,13 @@ class FieldSelector:
     @classmethod
     @checked
     def parse(cls, text: str) -> FieldSelector:
-        r"""Parse ``field=value``, ``==`` or ``!=``, joined by commas. In values, ``\,``, ``\=`` and ``\\`` are escapes.
+        r"""Parse the text form, like apimachinery's ``fields.ParseSelector``.
 
-        :param text: such as ``"status.phase!=Running"``, as for apimachinery's ``fields.ParseSelector``
-        :raises SelectorError: the text is invalid; the message shows which part
+        The conditions ``field=value``, ``field==value`` and ``field!=value`` are joined by commas. In a value, write
+        ``\,``, ``\=`` and ``\\`` for a comma, an equals sign and a backslash.
+
+        :param text: a selector such as ``"status.phase!=Running"``
+        :raises SelectorError: the text is invalid; the message quotes the invalid part
         """
         try:
             found = [_field_term(term) for term in _unescaped_split(text) if term.strip()]
@@ -385,7 +395,9 @@ class FieldSelector:
         return frozenset(requirement.field for requirement in self.requirements)
 
     def exact(self, field: str) -> str | None:
-        """Return the value that the selector requires for this field, or None (``metadata.name=x`` requires ``x``).
+        """Return the exact value that the selector requires for a field, or None if it requires no exact value.
+
+        For example, the selector ``metadata.name=x`` requires the value ``x`` for ``metadata.name``.
 
         :param field: a dotted path
         """
@@ -395,7 +407,7 @@ class FieldSelector:
         return None
 
     def matches(self, obj: ObjectLike) -> bool:
-        """Whether the object meets all requirements.
+        """Return whether the object meets all requirements.
 
         :param obj: a whole object, as an `Object`, a model or a dict
         """
@@ -406,12 +418,12 @@ class FieldSelector:
         return ",".join(map(str, self.requirements))
 
 
-Labels: TypeAlias = LabelSelector | str | Mapping[str, Any] | Any | None  # models have no common base class
+Labels: TypeAlias = LabelSelector | str | Mapping[str, Any] | Any | None  # `Any` is for models, which share no base
 Fields: TypeAlias = FieldSelector | str | None
 
 
 def split_path(path: str) -> tuple[str, ...]:
-    """Return the names in a path such as "spec.nodeName". Raises ValueError if the path would never find a field."""
+    """Split a path such as "spec.nodeName" into field names. Raises ValueError if no field could match the path."""
     names = tuple(path.split("."))
     if not all(names) or "[" in path or "/" in names[0]:
         raise ValueError(f'path: expected names joined by dots, such as "spec.size", got {path!r}')
@@ -419,7 +431,10 @@ def split_path(path: str) -> tuple[str, ...]:
 
 
 def field_text(obj: Mapping[str, Any], path: str) -> str:
-    """Return the text of the field at a dotted path, as API servers compare it: "" if absent, booleans lower-case."""
+    """Return the field at a dotted path as text, in the form in which API servers compare it with a selector.
+
+    A missing field becomes "", and booleans become "true" or "false".
+    """
     value: Any = obj
     for name in path.split("."):
         if not isinstance(value, Mapping):

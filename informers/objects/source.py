@@ -1,4 +1,4 @@
-"""`ObjectSource`: what the objects of one resource share, and `FieldCache`, which keeps their decoded fields."""
+"""`ObjectSource` holds the data that all objects of one resource share. `FieldCache` keeps their decoded fields."""
 
 from __future__ import annotations
 
@@ -13,15 +13,20 @@ from workqueue.fork import after_fork
 
 decode_fields = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 
-_MAX_OBJECTS = 256  # the decoded metadata of a small object takes several times as much memory as its JSON
+# The number of objects is limited too, because the decoded metadata of a small object takes several times as much
+# memory as its JSON.
+_MAX_OBJECTS = 256
 
 
 class FieldCache:
-    """Decoded fields of the latest objects, limited by their number and the size of their JSON. Thread-safe.
+    """Caches the decoded fields of recently read objects. Thread-safe.
 
-    Entries are found by the identity of an object's data, JSON or compressed, and keep it alive, so that an identity
-    cannot be reused while its entry exists. Objects larger than the limit are not cached. The oldest entry is dropped
-    first, not the least recently used one, so a read changes nothing and needs no lock.
+    Both the number of objects and the total size of their JSON are limited. An object that alone exceeds the size limit
+    is not cached.
+
+    The key of an entry is the `id` of the object's bytes, which are plain or compressed JSON. The entry keeps a
+    reference to these bytes, so that Python cannot reuse the `id` while the entry exists. The cache evicts the oldest
+    entry, not the least recently used one. A cache hit therefore changes nothing and needs no lock.
     """
 
     __slots__ = ("__weakref__", "_bytes", "_entries", "_lock", "_max_bytes")
@@ -37,10 +42,10 @@ class FieldCache:
         self._lock = threading.Lock()
 
     def fields(self, data: bytes, codec: Codec | None = None) -> dict[str, Any]:
-        """Return the fields of an object: decoded values, or `msgspec.Raw` for those not accessed yet.
+        """Return the top-level fields of an object. Fields that have not been accessed yet are `msgspec.Raw` values.
 
-        `data` is its JSON, or what `codec` compressed it to. The dict is shared: the only change allowed is to replace
-        a Raw with its decoded value.
+        `data` is the JSON of the object, either plain or compressed with `codec`. The returned dict is shared with
+        other callers. The only change that a caller may make is to replace a `msgspec.Raw` with its decoded value.
         """
         try:
             return self._entries[id(data)][0]
@@ -64,8 +69,9 @@ class FieldCache:
 class ObjectSource:
     """Data shared by all objects of one resource.
 
-    `api_version` and `kind` are those of objects whose JSON has none. `codec` decompresses the objects that are
-    compressed. It is None until it is needed, and never changes afterwards, because existing objects depend on it.
+    `api_version` and `kind` are the defaults for objects whose JSON lacks these fields. `codec` decompresses the
+    objects that are compressed. It is None until the first object is compressed. After that it never changes, because
+    existing objects need it to be read.
     """
 
     __slots__ = ("__weakref__", "_lock", "api_version", "cache", "codec", "kind")
@@ -82,11 +88,11 @@ class ObjectSource:
         self._lock = threading.Lock()
 
     def defaults(self) -> dict[str, str]:
-        """Return the fields that are added to JSON without them."""
+        """Return the apiVersion and kind to add to objects whose JSON lacks them."""
         return {"apiVersion": self.api_version, "kind": self.kind} if self.kind else {}
 
     def adopt(self, codec: Codec) -> Codec:
-        """Set the codec, unless there is one. Return the one that is set."""
+        """Set the codec of this source unless it already has one, and return the codec that is now in effect."""
         with self._lock:
             if self.codec is None:
                 self.codec = codec

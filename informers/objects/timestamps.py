@@ -27,25 +27,28 @@ def rfc3339(seconds: float) -> str:
     return _rfc3339(math.floor(seconds))
 
 
-@lru_cache(16)  # servers format the same second for many writes
+@lru_cache(16)  # a server formats the same timestamp for all writes within one second
 def _rfc3339(seconds: int) -> str:
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds))
 
 
 def unix_time(text: object, default: T) -> float | T:
-    """Parse an RFC 3339 time to Unix time. Returns `default` for anything else."""
+    """Convert an RFC 3339 time to Unix time. Return `default` if `text` is not such a time."""
     micros = parse_micro_time(text)
     return default if micros is None else micros / 1_000_000
 
 
 def format_micro_time(micros: int) -> str:
-    """Format microseconds since 1970 as the API's MicroTime: UTC, always with six digits after the second."""
+    """Format microseconds since 1970 as the API's MicroTime, which is in UTC and always has six fractional digits."""
     moment = _EPOCH + micros * _MICROSECOND
     return moment.replace(tzinfo=None).isoformat(timespec="microseconds") + "Z"
 
 
 def parse_micro_time(text: object) -> int | None:
-    """Parse an RFC 3339 time to microseconds since 1970, without any further digits. Returns None for anything else."""
+    """Convert an RFC 3339 time to microseconds since 1970. Return None if `text` is not such a time.
+
+    Fractional digits after the sixth are ignored.
+    """
     match = _RFC3339.fullmatch(text) if isinstance(text, str) else None
     if match is None:
         return None

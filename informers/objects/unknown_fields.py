@@ -1,7 +1,8 @@
-"""Pure three-way merges, which put back what a model could not hold before it is written.
+"""Pure three-way merges that restore the fields that a model dropped, before the model is written to the server.
 
-A model that is older than the server, or declares only a few fields, loses the others when it is decoded. Writing it
-back as it is would delete them, as the typed clients of client-go do.
+A model class may be older than the server, or may declare only a few fields. Decoding an object into such a class drops
+all other fields, which this module calls unknown fields. Writing the model back without a merge would delete them on
+the server, as happens with the typed clients of client-go.
 """
 
 from __future__ import annotations
@@ -15,17 +16,19 @@ _LIST_KEYS = _NAMES | {"containerPort", "devicePath", "mountPath", "port"}
 
 
 def keep_unknown_fields(stored: Any, before: Any, after: Any, path: str = "") -> Any:
-    """Return `after` with the fields of `stored` that `before` lacks. Unchanged values keep their stored spelling.
+    """Return `after` plus the unknown fields, which are the fields that `stored` has and `before` lacks.
+
+    A value that is the same in `before` and `after` is taken from `stored`, so it keeps the server's formatting.
 
     >>> stored = [{"name": "a", "new": 1}, {"name": "b", "new": 2}]
     >>> keep_unknown_fields(stored, [{"name": "a"}, {"name": "b"}], [{"name": "b", "image": "x"}])
     [{'name': 'b', 'new': 2, 'image': 'x'}]
 
     :param stored: JSON as the server has it
-    :param before: the same, decoded into a model and encoded again
+    :param before: `stored` after it was decoded into a model and encoded again
     :param after: the JSON of the changed model
-    :param path: where these values are, for the error message
-    :raises ValueError: it is unclear what became of a list item that has unknown fields
+    :param path: the path of these values within the object, for the error message
+    :raises ValueError: a list item has unknown fields, and it cannot be determined whether it was changed or removed
     """
     match stored, before, after:
         case dict(), dict(), dict():
@@ -39,7 +42,9 @@ def keep_unknown_fields(stored: Any, before: Any, after: Any, path: str = "") ->
 
 
 def apply_changes(stored: Any, before: Any, after: Any, path: str = "") -> Any:
-    """Like `keep_unknown_fields`, but without the defaults of the model: only what has changed differs from `stored`.
+    """Return `stored` with the changes between `before` and `after` applied to it.
+
+    Unlike `keep_unknown_fields`, this function does not add the default values of the model to the result.
 
     >>> apply_changes({"new": 1}, {"replicas": 1}, {"replicas": 1, "paused": True})
     {'new': 1, 'paused': True}
@@ -47,7 +52,7 @@ def apply_changes(stored: Any, before: Any, after: Any, path: str = "") -> Any:
     if before == after and type(before) is type(after):
         return stored
     if isinstance(after, dict) and isinstance(before, dict | None) and isinstance(stored, dict | None):
-        stored, before = stored or {}, before or {}  # a model may omit an empty map, or add one
+        stored, before = stored or {}, before or {}  # a model may omit an empty map, or add one that was not stored
         merged = {key: value for key, value in stored.items() if key in after or key not in before}
         for key, value in after.items():
             if key not in before or before[key] != value or type(before[key]) is not type(value):
@@ -88,7 +93,10 @@ def _merge_items(
 
 
 def match_items(before: list[Any], after: list[Any]) -> dict[int, int]:
-    """Return the old index of each item by its new one. Items that are new, or not recognizable, are left out."""
+    """Match the items of two versions of a list, and return a mapping from index in `after` to index in `before`.
+
+    Items that are new or cannot be recognized are left out.
+    """
     origins: dict[int, int] = {}
     olds, news = dict(enumerate(before)), dict(enumerate(after))
 
@@ -111,7 +119,7 @@ def match_items(before: list[Any], after: list[Any]) -> dict[int, int]:
         is_mutual = old is not None and (len(news) == 1 or _most_similar(olds[old], news, keys) == new)
         pair(new, old if is_mutual else None)
     if same_length and _NAMES.isdisjoint(keys) and all(new == old for new, old in origins.items()):
-        origins |= {index: index for index in news}  # nothing has moved, so these were edited in place
+        origins |= {index: index for index in news}  # no item has moved, so the unmatched items were edited in place
     return origins
 
 
@@ -120,7 +128,10 @@ def _identifies(key: str, items: list[Any]) -> bool:
 
 
 def _most_similar(item: Any, candidates: dict[int, Any], keys: list[str]) -> int | None:
-    """Return the only candidate that agrees with `item` in the most `keys`, or without keys in the most fields."""
+    """Return the index of the candidate that has the same value as `item` for the largest number of `keys`.
+
+    If `keys` is empty, all fields of `item` are compared. Return None if there is a tie or if no value matches.
+    """
     scores = {
         index: sum(key in item and key in other and item[key] == other[key] for key in keys or item)
         for index, other in candidates.items()

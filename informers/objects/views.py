@@ -19,7 +19,10 @@ V = TypeVar("V")
 
 
 def view(value: Any) -> Any:
-    """Wrap a decoded dict or list in a view; return other values unchanged. Do not use the value afterwards."""
+    """Wrap a decoded dict or list in a view, and return any other value unchanged.
+
+    The value is not copied, so the caller must not use it directly afterwards.
+    """
     kind = type(value)
     if kind is dict:
         return MappingView(value)
@@ -41,7 +44,7 @@ def thaw(value: Any) -> Any:
 
 
 def plain(value: Any) -> Any:
-    """Hook for JSON encoders: converts views to plain data."""
+    """Convert a view or another mapping to plain data. JSON encoders call this hook for types that they do not know."""
     if isinstance(value, MappingView | ListView):
         return value._data  # not copied, because the encoder only reads it
     if isinstance(value, Mapping):
@@ -52,7 +55,7 @@ def plain(value: Any) -> Any:
 class MappingView(Mapping[str, V]):
     """A read-only view of a decoded JSON object. Equal to any mapping with the same content; not hashable.
 
-    :param data: not copied, so it must not change afterwards
+    :param data: the dict to wrap. It is not copied, so it must not change afterwards
     """
 
     __slots__ = ("_data",)
@@ -90,11 +93,11 @@ class MappingView(Mapping[str, V]):
         return key in self._data
 
     def keys(self) -> KeysView[str]:
-        """Like `dict.keys`."""
+        """Return the names of the fields, like `dict.keys`."""
         return self._data.keys()
 
     def items(self) -> ItemsView[str, V]:
-        """Like `dict.items`; the values are views."""
+        """Return the (name, value) pairs, like `dict.items`. Objects and arrays are returned as views."""
         return ItemsView(self)
 
     def __eq__(self, other: object) -> bool:
@@ -103,7 +106,7 @@ class MappingView(Mapping[str, V]):
         return self._data == dict(other) if isinstance(other, Mapping) else NotImplemented
 
     def __or__(self, other: Mapping[str, Any]) -> dict[str, Any]:
-        """The union is a new dict of plain data."""
+        """Return the union of both mappings as a new dict of plain data."""
         if not isinstance(other, Mapping):
             return NotImplemented
         return {**self.to_dict(), **thaw(other)}
@@ -135,7 +138,7 @@ class MappingView(Mapping[str, V]):
 class ListView(Sequence[Any]):
     """A read-only view of a decoded JSON array. Equal to a list with the same content; not hashable.
 
-    :param data: not copied, so it must not change afterwards
+    :param data: the list to wrap. It is not copied, so it must not change afterwards
     """
 
     __slots__ = ("_data",)
@@ -168,7 +171,7 @@ class ListView(Sequence[Any]):
         return NotImplemented
 
     def __add__(self, other: Sequence[Any]) -> list[Any]:
-        """Concatenation returns a new list."""
+        """Return the concatenation as a new list of plain data."""
         if not isinstance(other, list | tuple | ListView):
             return NotImplemented
         return [*self.to_list(), *map(thaw, other)]

@@ -1,9 +1,14 @@
-"""Decides which events to write, update or drop: the pure part of the event recorder.
+"""Decides whether a recorded event is created, merged into an existing event, or dropped. No I/O.
 
-It follows client-go's correlator: an identical event increments the count of the existing one; from the tenth different
-message of a group within ten minutes on, they become one event "(combined from similar events)"; and one source may
-write a burst of 25 events per object and type, then one every five minutes. All state is in LRU maps of 4096 entries,
-so memory is bounded. Time (`now` in monotonic seconds, and the timestamps) is an argument.
+The rules are the same as in client-go's event correlator:
+
+- An event that is identical to an earlier event increments the count of the earlier event.
+- Events that differ only in their message form a group. When a group reaches ten different messages with no pause
+  longer than ten minutes, its further events are merged into one event, marked "(combined from similar events)".
+- Each source may write a burst of 25 events per object and event type, and after that one event every five minutes.
+
+All state is kept in LRU caches of 4096 entries, so memory use is bounded. The caller passes in the time, both as `now`
+in monotonic seconds and as the timestamp to write.
 """
 
 from __future__ import annotations
@@ -23,7 +28,7 @@ SIMILAR_LIMIT = 10
 SIMILAR_WINDOW = 600.0
 SPAM_BURST = 25
 SPAM_INTERVAL = 300.0
-MESSAGE_LIMIT = 1024  # the API server refuses longer ones
+MESSAGE_LIMIT = 1024  # the API server rejects longer messages
 COMBINED = "(combined from similar events): "
 _SUBDOMAIN = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*")
 
@@ -43,15 +48,15 @@ class EventRecord:
 
     @property
     def namespace(self) -> str:
-        """The namespace of the event: that of the object, or `default` for a cluster-scoped one."""
+        """The namespace of the event: the involved object's namespace, or `default` for a cluster-scoped object."""
         return dict(self.involved).get("namespace") or "default"
 
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """An event to write. `patch` is None for a new event, otherwise the change to the existing event `name`.
+    """An event to write. `patch` is None for a new event, and otherwise the patch for the existing event `name`.
 
-    `body` is always the whole event, in case the one to patch no longer exists.
+    `body` always holds the whole event, so that the event can be created again if it no longer exists on the server.
     """
 
     namespace: str
@@ -82,7 +87,7 @@ class _Bucket:
 class Correlator:
     """Turns recorded events into writes. Not thread-safe.
 
-    :param host: the node that the events name as their source; "" for none
+    :param host: the name of the node to put into `source.host` of the events; "" for none
     """
 
     def __init__(self, *, memory: int = MEMORY, host: str = "") -> None:
@@ -152,14 +157,14 @@ def involved_object(obj: Mapping[str, Any]) -> tuple[tuple[str, str], ...]:
     }
     if not fields["name"] or not fields["kind"]:
         raise ValueError(f"obj: expected an object with a kind and a metadata.name, got {brief_repr(obj)}")
-    # No resourceVersion: otherwise the events of a changing object would never be grouped.
+    # The resourceVersion is left out, because the events of an object that keeps changing would never be grouped.
     return tuple(sorted((k, str(v)) for k, v in fields.items() if v))
 
 
 def event_name(name: str, suffix: str) -> str:
-    """Return `<object>.<suffix>`, shortened to the 253 characters that a name may have.
+    """Return the event name `<name>.<suffix>`, with `name` truncated so that the result has at most 253 characters.
 
-    If the object's name is not valid for an event, its hash takes its place.
+    If the object's name is not valid as the name of an event, a hash of the name is used instead.
     """
     stem = name[: 252 - len(suffix)].rstrip("-.")
     if not _SUBDOMAIN.fullmatch(stem):

@@ -1,8 +1,8 @@
 """Records Kubernetes events and writes them on a background thread.
 
-`EventRecorder.event` puts the event into a bounded queue and never blocks; `EventBroadcaster` writes what the
-`correlator` decides. If the queue is full, events are dropped, counted and logged: events are hints for people,
-and no controller may rely on them.
+`EventRecorder.event` puts the event into a bounded queue and never blocks. `EventBroadcaster` takes events from the
+queue, and creates, updates or skips each of them as the `correlator` decides. If the queue is full, new events are
+dropped, counted and logged. That is acceptable because events are hints for people, and no controller may rely on them.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ TYPES = get_args(EventType)
 class EventRecorder:
     """Records events, like client-go's ``record.EventRecorder``. Thread-safe.
 
-    Get one from `EventBroadcaster.recorder`, or from the method ``recorder`` of a manager.
+    Get a recorder from `EventBroadcaster.recorder`, or from the ``recorder`` method of a manager.
 
     :param component: the source of the events
     :param submit: called with each event; must not block
@@ -60,14 +60,16 @@ class EventRecorder:
         :param obj: an `informers.Object`, a model, or a dict with apiVersion, kind and metadata. ``kubectl describe``
             finds the event only if the metadata has the object's uid
         :param type: "Normal" or "Warning"
-        :param reason: a CamelCase word for programs
-        :param message: a sentence for people; credentials are removed from it (`informers.redaction`)
-        :param log: whether to log it too, unless it is rate limited; False if the caller has done that
+        :param reason: a machine-readable CamelCase word, such as "Created"
+        :param message: a human-readable sentence. Credentials are removed from it (see `informers.redaction`).
+        :param log: whether to also log the event. Rate-limited events are never logged. Pass False if the caller has
+            already logged the event.
         :raises ValueError: `obj` has no kind or name, or `reason` is empty
         """
         if not reason:
             raise ValueError('reason: expected a word such as "Created", got ""')
-        message = message.encode(errors="backslashreplace").decode()  # a file name may have bytes that JSON lacks
+        # A file name with undecodable bytes contains lone surrogates, which cannot be sent as JSON. Escape them.
+        message = message.encode(errors="backslashreplace").decode()
         involved = involved_object(as_mapping(obj))
         self._submit(EventRecord(self.component, involved, type, reason, redact(message), log))
 
@@ -75,12 +77,14 @@ class EventRecorder:
 class EventBroadcaster:
     """Writes the events of its recorders to the API server, like client-go's ``record.EventBroadcaster``. Thread-safe.
 
-    As a context manager, it starts its thread, and at the end of the block writes the queued events for up to five
-    seconds. A broadcaster runs only once. It needs permission to create and patch ``events`` in the core group.
+    Used as a context manager, the broadcaster starts its thread on entry. On exit, it spends up to five seconds writing
+    the queued events. A broadcaster cannot be restarted. It needs permission to create and patch ``events`` in the core
+    group.
 
-    As in client-go, a repeated event increases the count of the first one, and the tenth similar event within ten
-    minutes starts a combined one. A component may write 25 events per object and type at once, then one every five
-    minutes. A write is attempted up to 12 times. Failures are logged, and never raised.
+    As in client-go, a repeated event increments the count of the existing event. From the tenth similar event within
+    ten minutes on, similar events are combined into one event. A component may write a burst of 25 events per object
+    and event type, and after that one event every five minutes. A write is attempted up to 12 times. Failures are
+    logged, and never raised.
 
     >>> from pysedna.testing import FakeClient
     >>> client = FakeClient({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "shop", "name": "a"}})
@@ -91,9 +95,9 @@ class EventBroadcaster:
     ['Reloaded']
 
     :param client: writes the events; the broadcaster does not close it
-    :param host: the node that the events name as their source, for a program that runs on each node
+    :param host: the node name to put into ``source.host`` of the events; useful for a program that runs on each node
     :param on_result: called once per event with "created", "patched", "held_back" (rate limited), "dropped" or
-        "failed", such as `informers.metrics.PrometheusEventMetrics`; must not block
+        "failed". It must not block. Pass an `informers.metrics.PrometheusEventMetrics` to export the results.
     :param size: how many events of each type may wait to be written; further events are dropped
     :raises ValueError: `size` is less than 1
     """
@@ -112,7 +116,8 @@ class EventBroadcaster:
         self._events = client.resource("v1", "Event")
         self._on_result = on_result
         self._queue: queue.Queue[EventRecord | None] = queue.Queue()
-        self._slots = {type: threading.Semaphore(size) for type in TYPES}  # Normal events cannot crowd out warnings
+        # Each event type has its own limit, so that Normal events cannot crowd out warnings.
+        self._slots = {type: threading.Semaphore(size) for type in TYPES}
         self._correlator = Correlator(host=host)
         self._stopping = threading.Event()
         self._dropping = False  # whether an event was dropped since the queue was last empty
@@ -141,7 +146,7 @@ class EventBroadcaster:
         return EventRecorder(component, self._submit)
 
     def _submit(self, event: EventRecord) -> None:
-        """Queue an event. If the queue is full or the broadcaster is stopping, drop it, which is counted and logged."""
+        """Queue an event. If the queue is full or the broadcaster is stopping, drop the event and count and log it."""
         message = event.message[:MESSAGE_LIMIT]
         self._recent.append((time.time(), replace(event, message=message) if message != event.message else event))
         if self._inherited:
@@ -158,16 +163,16 @@ class EventBroadcaster:
             self._drop(event, "the queue is full")
 
     def recent(self) -> list[tuple[float, EventRecord]]:
-        """Return the last 200 events with their Unix times, written or not, oldest first."""
+        """Return the last 200 recorded events with their Unix times, oldest first, whether or not they were written."""
         return list(self._recent)
 
     def start(self) -> None:
-        """Start to write events, including those that were recorded before."""
+        """Start writing events, including the events that were recorded before this call."""
         self._thread.start()
 
     @checked
     def stop(self, timeout: float = FLUSH_SECONDS) -> bool:
-        """Write the queued events, without repeating failed writes, and stop. Return False if the time ran out.
+        """Write the queued events, without retrying failed writes, and stop. Return False if the timeout expired.
 
         :param timeout: seconds to spend on writing; the call returns at most half a second later
         """
@@ -186,7 +191,7 @@ class EventBroadcaster:
         with suppress(queue.Empty):
             while True:
                 events.append(self._queue.get_nowait())
-        self._queue.put(None)  # the thread may not have been woken yet
+        self._queue.put(None)  # the loop above may have taken the None that wakes the thread, so queue another
         return [event for event in events if event is not None]
 
     def _run(self) -> None:
@@ -199,7 +204,7 @@ class EventBroadcaster:
             self._slots[event.type].release()
             try:
                 self._handle(event)
-            except Exception:  # noqa: BLE001 - one bad event must not end all later ones
+            except Exception:  # noqa: BLE001 - one bad event must not keep later events from being written
                 _log.exception("could not record an event")
                 self._count("failed")
 
@@ -257,7 +262,7 @@ class EventBroadcaster:
 
     def _drop(self, event: EventRecord, why: str) -> None:
         self._count("dropped")
-        # One warning is enough: thousands of new objects can fill the queue for minutes.
+        # Warn only about the first dropped event, because thousands of new objects can keep the queue full for minutes.
         level = logging.DEBUG if self._dropping else logging.WARNING
         self._dropping = True
         name = dict(event.involved).get("name")

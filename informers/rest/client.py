@@ -1,7 +1,7 @@
 """`Client`: access to one API server.
 
-It works on any `Backend`, so the same client, resources and argument checks are used over HTTP and over the in-memory
-store of `pysedna.testing.FakeClient`.
+The client works with any `Backend`. The same client, resources and argument checks are therefore used both over HTTP
+and with the in-memory store of `pysedna.testing.FakeClient`.
 """
 
 from __future__ import annotations
@@ -59,12 +59,13 @@ class ClientOptions(TypedDict, total=False):
 
 
 class Client:
-    """REST access to one API server. Thread-safe; a context manager. Created by one of the `from_` methods.
+    """A REST client for one API server. Create it with one of the `from_` methods.
 
-    `resource` returns access to a kind. All objects read through a client share one bounded cache of decoded fields.
-    After `close`, requests in flight raise ClientClosed.
+    A client is thread-safe and can be used as a context manager. `resource` returns a `Resource`, which reads and
+    writes the objects of one kind. All objects read through a client share one bounded cache of decoded fields. After
+    `close`, requests in flight raise ClientClosed.
 
-    It corresponds to client-go's dynamic client with a REST mapper.
+    This class corresponds to client-go's dynamic client with a REST mapper.
 
     >>> from pysedna.testing.cluster import LocalCluster
     >>> with LocalCluster() as cluster, Client.from_kubeconfig(cluster.kubeconfig) as client:
@@ -72,7 +73,7 @@ class Client:
     'Active'
 
     :param backend: executes the requests. To connect to a server, call `from_kubeconfig` or `from_url` instead
-    :param timeout: the default total time of a call, in seconds; None means no limit
+    :param timeout: the default time limit for a whole call, in seconds; None means no limit
     :param managed_fields: keep metadata.managedFields, which are removed from all objects by default
     :param compress: let informers compress the objects in their caches
     """
@@ -99,19 +100,21 @@ class Client:
         The files are read again while the client is in use, as described in ``docs/howto/kubeconfig.md``.
 
         :param path: the kubeconfig file
-        :param context: the name of one of its contexts; by default its current-context
-        :param options: the following keywords, which the other constructors take too
-        :param user_agent: by default the name of the program
-        :param timeout: the default total time of a call, in seconds (30); None means no limit
-        :param qps: limits the requests per second, with bursts of `burst` (by default twice `qps`); None: no limit.
-            Leader election is exempt
-        :param impersonate: a user name, or an `Impersonation`; replaces all ``as`` fields of the kubeconfig
+        :param context: the name of a context in the kubeconfig; by default its current-context
+        :param options: the following keyword arguments, which the other constructors take too
+        :param user_agent: the User-Agent header; by default the name of the program
+        :param timeout: the default time limit for a whole call, in seconds (30); None means no limit
+        :param qps: the maximum number of requests per second, with bursts of up to `burst` requests (by default twice
+            `qps`). None means no limit. The limit does not apply to leader election
+        :param impersonate: the user to act as, given as a name or an `Impersonation`. It replaces all impersonation
+            fields of the kubeconfig (``as``, ``as-groups`` and so on)
         :param managed_fields: keep metadata.managedFields, which are removed from all objects by default
         :param compress: let informers compress the objects in their caches, which saves most of the memory
-        :param on_request: called with a `RequestTrace` after each attempt of a request, on the thread that made it;
-            must not block
-        :param on_warning: called in the same way with the text of each warning from the server, such as an unknown
-            field or a deprecated version; by default, each different warning is logged once
+        :param on_request: called with a `RequestTrace` after each attempt of a request. It runs on the thread that
+            made the request, and must not block
+        :param on_warning: called with the text of each warning from the server, for example about an unknown field or
+            a deprecated version. Like `on_request`, it runs on the thread that made the request, and must not block. By
+            default, each distinct warning is logged once
         :raises ConfigError: the kubeconfig is missing or invalid, or its credential plugin fails
         """
         return cls._from_source(KubeconfigSource(path, context), **options)
@@ -119,12 +122,13 @@ class Client:
     @classmethod
     @checked
     def from_environment(cls, **options: Unpack[ClientOptions]) -> Self:
-        """Create a client from the first that exists of $KUBECONFIG, the pod's service account, and ~/.kube/config.
+        """Create a client from $KUBECONFIG, the pod's service account or ~/.kube/config, whichever is found first.
 
-        This is the order of controller-runtime's ``config.GetConfig``. `pysedna manager` and `pysedna run` use it.
+        This is the order of controller-runtime's ``config.GetConfig``. `pysedna manager` and `pysedna run` create their
+        clients with this method.
 
         :param options: see `from_kubeconfig`
-        :raises ConfigError: none of them exists, or the first one is invalid
+        :raises ConfigError: none of the three configurations exists, or the first one that was found is invalid
         """
         if not os.environ.get("KUBECONFIG") and os.environ.get("KUBERNETES_SERVICE_HOST"):
             return cls.in_cluster(**options)
@@ -135,7 +139,7 @@ class Client:
     def in_cluster(cls, **options: Unpack[ClientOptions]) -> Self:
         """Create a client from the pod's service account, like client-go's ``rest.InClusterConfig``.
 
-        Its files are read again when they change.
+        The files of the service account are read again regularly, so rotated tokens and certificates are picked up.
 
         :param options: see `from_kubeconfig`
         :raises ConfigError: the process is not in a pod with a service account
@@ -155,17 +159,18 @@ class Client:
     @classmethod
     @checked
     def from_api_client(cls, api_client: ApiClient, **options: Unpack[ClientOptions]) -> Self:
-        """Create a client from the configuration of an official client, which is only read.
+        """Create a client from the configuration of an official Kubernetes client, which is not modified.
 
-        It opens its own connections. Only the certificate files are read again later, because the source of the other
-        settings is unknown; the token is refreshed by the configuration's own hook.
+        The new client opens its own connections. It reloads only the certificate files, because it does not know where
+        the other settings came from. The token is refreshed by the refresh hook of the official configuration.
 
-        The official client discards the ``as`` fields and the namespace of a kubeconfig, so requests have the user's
-        own rights. To impersonate, use `from_kubeconfig` or pass `impersonate`.
+        The official client discards the ``as`` fields and the namespace of a kubeconfig. Requests therefore run with
+        the permissions of the authenticated user, without impersonation. To impersonate, use `from_kubeconfig` or pass
+        `impersonate`.
 
         :param api_client: a ``kubernetes.client.ApiClient``
         :param options: see `from_kubeconfig`
-        :raises ConfigError: its configuration cannot be used
+        :raises ConfigError: the configuration of `api_client` cannot be used
         """
         # `checked` cannot evaluate the annotation, because the official client is imported only for type checkers.
         expect(hasattr(api_client, "configuration"), "api_client", "a kubernetes.client.ApiClient", api_client)
@@ -209,9 +214,10 @@ class Client:
 
     @property
     def namespace(self) -> str:
-        """The namespace that kubectl would use: that of the kubeconfig's context or of the pod, or else "default".
+        """The namespace that kubectl would use: the namespace of the kubeconfig context or the pod, or else "default".
 
-        As with `ClientConfig.Namespace` in client-go, pass it to the calls that should use it.
+        Calls do not use this namespace automatically. As with `ClientConfig.Namespace` in client-go, pass it to the
+        calls that should use it.
         """
         return self._backend.namespace
 
@@ -222,11 +228,14 @@ class Client:
     @overload
     def resource(self, api_version: str, kind: str) -> Resource: ...
     def resource(self, api_version: Kind | str, kind: str | None = None) -> Resource[Any]:
-        """Return access to a kind. Does no I/O: the first call asks the server how it serves the kind.
+        """Return a `Resource` that reads and writes the objects of a kind.
 
-        :param api_version: such as "apps/v1"; or the API version and the kind as a pair; or a model class (see
-            `informers.kind_of`), whose instances are then returned instead of `Object`s
-        :param kind: such as "Deployment"; omit it after a pair or a class
+        This method does no I/O. The first request through the resource uses discovery to find out how the server serves
+        the kind.
+
+        :param api_version: an API version such as "apps/v1", a pair of API version and kind, or a model class (see
+            `informers.kind_of`). With a model class, the resource returns instances of that class instead of `Object`s
+        :param kind: such as "Deployment"; omit it if the first argument is a pair or a class
         :raises TypeError: the arguments do not name a kind
         """
         model = api_version if isinstance(api_version, type) else Object
@@ -246,9 +255,10 @@ class Client:
     def resources(self, *, timeout: float | None = None) -> list[ResourceInfo]:
         """Return all resources that the server serves, each once, in the preferred version of its group.
 
-        API groups that do not respond (of aggregated API servers) are logged and skipped. The result is not cached.
+        If an API group does not respond, which happens with aggregated API servers, it is logged and skipped. The
+        result is not cached.
 
-        :param timeout: the total time in seconds; by default the client's
+        :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
         """
         return self._backend.resources(self._timeout if timeout is None else timeout)
 
@@ -268,13 +278,14 @@ class Client:
         """Return what a container has written so far, like ``kubectl logs``. Needs `get` on ``pods/log``.
 
         :param pod: an `ObjectKey` or "namespace/name"
-        :param container: required if the pod has several
-        :param tail: begin this many lines before the end
-        :param since_seconds: begin this many seconds ago
+        :param container: the name of the container; required if the pod has several containers
+        :param tail: return only this many lines from the end of the log
+        :param since_seconds: return only the lines that were written at most this many seconds ago
         :param previous: read the log from before the container's last restart
-        :param limit_bytes: end after this many bytes
-        :param default: returned instead of raising if the pod is missing, has not started, or its node is unreachable
-        :param timeout: the total time in seconds; by default the client's
+        :param limit_bytes: cut off the log after this many bytes
+        :param default: the text to return, instead of raising an error, if the pod is missing, has not started, or is
+            on an unreachable node
+        :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
         :raises NotFoundError: the pod does not exist
         :raises BadRequestError: the container has not started, or the pod has no such container
         :raises InternalError: the API server cannot reach the node
@@ -312,14 +323,15 @@ class Client:
 
         :param pod: an `ObjectKey` or "namespace/name"
         :param command: the program and its arguments; no shell is involved
-        :param container: required if the pod has several
-        :param stdin: the input. Pass secrets here, because the arguments appear in the audit log.
-        :param check: raise if the exit code is not 0 or the output is truncated
+        :param container: the name of the container; required if the pod has several containers
+        :param stdin: the standard input. Pass secrets here, because the command's arguments appear in the audit log.
+        :param check: raise `CommandError` if the exit code is not 0 or the output is truncated
         :param limit_bytes: keep this many bytes each of stdout and stderr, and discard the rest
-        :param timeout: the total time in seconds; by default the client's
-        :raises CommandError: see `check`
+        :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
+        :raises CommandError: `check` is set, and the exit code is not 0 or the output is truncated
         :raises ApiError: the pod does not exist, or the command could not be started
-        :raises RequestTimeout: the command may still be running, because Kubernetes has no way to stop it
+        :raises RequestTimeout: the timeout has expired. The command may still be running, because Kubernetes has no
+            way to stop it
         :raises ValueError: `command` is empty, or `limit_bytes` is negative
         """
         if not command:
@@ -351,15 +363,16 @@ class Client:
         It raises the same errors as the methods of `Resource`.
 
         :param method: the HTTP method, in upper case
-        :param path: begins with a slash, and has no query
+        :param path: the URL path, which must begin with a slash and must not include a query
         :param query: the query parameters, not yet URL-encoded
-        :param body: sent as it is; name its Content-Type in `headers`
-        :param headers: added to those of the client
-        :param timeout: the total time in seconds; by default the client's
-        :raises ApiError: with status 404, and not a NotFoundError, for a path that is not served
+        :param body: the request body, which is sent unchanged; set its Content-Type in `headers`
+        :param headers: headers to send in addition to the client's own
+        :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
+        :raises ApiError: the server does not serve the path. The error has status 404, but is not a NotFoundError
         :raises ValueError: `path` does not begin with a slash
         """
-        if not path.startswith("/"):  # a whole URL would send the credentials to a proxy instead of through it
+        # Reject a full URL. With a proxy, it would send the credentials to the proxy itself instead of through it.
+        if not path.startswith("/"):
             raise ValueError(f"path: expected a slash at the start, as in '/version', got {redact_url(path)!r}")
         return self._backend.raw(
             method,
@@ -373,13 +386,14 @@ class Client:
     def wrap(self, wrapper: Callable[[Backend], Backend]) -> Client:
         """Return a client with the same settings whose requests pass through a wrapper, which may restrict them.
 
-        controller-runtime's ``NewDryRunClient`` and ``NewNamespacedClient`` are clients of this sort.
+        controller-runtime's ``NewDryRunClient`` and ``NewNamespacedClient`` return similar wrapped clients.
 
-        :param wrapper: takes the backend of this client, and returns that of the new one
+        :param wrapper: a function that takes the backend of this client and returns the backend for the new client
         """
-        # Each reconcile calls this method, and `checked` would inspect the signature of the wrapper each time.
+        # This method does not use `checked`, which would inspect the signature of the wrapper in every reconcile.
         expect(callable(wrapper), "wrapper", "a function of (Backend)", wrapper)
-        client = Client.__new__(Client)  # the constructor would create caches, and a subclass may take other arguments
+        # Bypass the constructor, because it would create new caches, and a subclass may take other arguments.
+        client = Client.__new__(Client)
         client._backend = not_coroutine(wrapper(self._backend), "wrapper")
         client._timeout, client._managed_fields = self._timeout, self._managed_fields
         client._cache, client._compression = self._cache, self._compression
@@ -408,7 +422,7 @@ class Client:
 def wrap_new_clients(wrapper: Callable[[Backend], Backend]) -> None:
     """Apply `wrapper` to every client that connects to a server from now on, as `Client.wrap` does.
 
-    It is for a program that runs code which creates its own clients. It cannot be undone.
+    Use this function in a program that runs code which creates its own clients. A wrapper cannot be removed again.
     """
     _wrappers.append(wrapper)
 

@@ -1,9 +1,12 @@
 """`ObjectDecoder`: decodes responses into objects, pages of a list and watch events.
 
-`fast_decoder` decodes pages and events in one pass if their objects have only the fields that were seen before. Other
-objects are decoded by the slower code here, which then adds their fields to the fast decoder. One invalid item does
-not affect the others: an invalid list item is skipped, logged and named in `ObjectList.unreadable`; an invalid event
-becomes a `Malformed`. An `ObjectDecoder` belongs to one resource of one client, and is thread-safe.
+`fast_decoder` decodes pages and events in one pass if their objects have only fields that it has seen before. Other
+objects are decoded by the slower code in this module, which then adds the new field names to the fast decoder.
+
+An invalid item does not affect the other items. In a list, it is skipped, logged and recorded in
+`ObjectList.unreadable`. An invalid watch event is returned as a `Malformed`.
+
+An `ObjectDecoder` belongs to one resource of one client, and is thread-safe.
 """
 
 from __future__ import annotations
@@ -31,7 +34,7 @@ _Fields = dict[str, msgspec.Raw]
 
 @dataclass(frozen=True, slots=True)
 class Malformed:
-    """A watch event without a valid, named object. `key` is None if it could not be read either."""
+    """A watch event whose object is invalid or has no name. `key` is None if the object's key is unreadable too."""
 
     key: ObjectKey | None
     reason: str
@@ -75,7 +78,8 @@ class ObjectDecoder:
     """Decodes objects of one kind.
 
     `api_version` and `kind` are added to objects whose JSON does not have them, such as list items of built-in kinds.
-    With `partial` they replace those in the JSON: a PartialObjectMetadata then has the kind of the object it describes.
+    With `partial`, they also replace the values in the JSON, so that a PartialObjectMetadata reports the kind of the
+    object that it describes.
     """
 
     def __init__(
@@ -91,10 +95,10 @@ class ObjectDecoder:
         self._managed_fields = managed_fields
         self._partial = partial
         self._make = maker(self.source, managed_fields=managed_fields, drop_kind=partial)
-        self._shape = COMMON  # replaced as a whole, so that other threads see the old or the new one
+        self._shape = COMMON  # never modified, only replaced, so other threads can read it without a lock
 
     def object(self, body: bytes) -> Object:
-        """Decode the response to a request for one object. Raises MalformedResponseError."""
+        """Decode the response to a request for one object. Raises MalformedResponseError if it is not an object."""
         try:
             return self._decode(body)
         except (*BROKEN, ValueError, KeyError) as error:
@@ -161,8 +165,9 @@ class ObjectDecoder:
         return key
 
     def event(self, line: bytes | bytearray | memoryview) -> WatchEvent | Malformed:
-        """Decode one line of a watch. Raises the ApiError of an ERROR event; returns a `Malformed` for an invalid
-        event.
+        """Decode one line of a watch response.
+
+        An invalid event is returned as a `Malformed`. For an ERROR event, the ApiError that it describes is raised.
         """
         try:
             event = self._shape.event(line)
@@ -176,7 +181,11 @@ class ObjectDecoder:
         return WatchEvent(kind, self._make([event.object])[0])
 
     def events(self, lines: Sequence[bytes]) -> list[WatchEvent] | None:
-        """Decode many lines at once. Return None if one of them needs `event`."""
+        """Decode many lines of a watch response at once, with the fast decoder.
+
+        Return None unless all lines are valid ADDED, MODIFIED or DELETED events with known fields. The caller must then
+        pass each line to `event`.
+        """
         try:
             events = [*map(self._shape.event, lines)]
         except BROKEN:
@@ -216,9 +225,10 @@ class ObjectDecoder:
         return WatchEvent(event.type, obj)
 
     def _decode(self, raw: bytes | msgspec.Raw) -> Object:
-        """Decode one object, even if the managedFields that are dropped are nested too deeply.
+        """Decode one object. If managedFields are to be dropped, succeed even if they are nested too deeply to parse.
 
-        Anyone who may write an object of any kind can nest them that deeply, which would hide it from controllers.
+        Anyone who may write an object, of any kind, can give it such deeply nested managedFields. If decoding failed,
+        they could hide the object from controllers.
         """
         try:
             return self._build(_decode_fields(raw))
@@ -292,7 +302,7 @@ def _key_of_item(raw: msgspec.Raw) -> ObjectKey | None:
 
 
 def _readable_key(metadata: msgspec.Raw | None) -> ObjectKey | None:
-    """Read the key field by field, so that an error in another field does not matter."""
+    """Return the key in `metadata`, or None. Only name and namespace are decoded, so other fields may be invalid."""
     if metadata is None:
         return None
     try:
@@ -311,7 +321,10 @@ def _why(error: Exception) -> str:
 
 
 def _begins(body: bytes) -> str:
-    """Describe an invalid response. Only a web page or plain words are quoted: other text may be part of a Secret."""
+    """Describe how an invalid response begins, for an error message.
+
+    The response is quoted only if it is a web page or plain words, because any other text may be part of a Secret.
+    """
     text = body[:4096].decode(errors="replace").strip()
     if text.startswith("<") or text.replace(" ", "").isalpha():
         return f"begins {redact(text)[:80]!r}"

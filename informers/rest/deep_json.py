@@ -1,7 +1,7 @@
 """Splits JSON that is nested too deeply for a recursive parser.
 
-A server may store an object with ten thousand levels of nesting; it must not keep the other items of a list from being
-read. This code is slow, and checks only what is needed to find the fields and elements.
+A server may store an object with ten thousand levels of nesting. Such an object must not prevent us from reading the
+other items of a list. This code is slow, and validates only as much as it needs to find the fields and elements.
 """
 
 from __future__ import annotations
@@ -11,7 +11,8 @@ from collections.abc import Iterator
 
 import msgspec
 
-# An unterminated string matches to the end of the data. Trying again at each quote inside it would be quadratic.
+# The pattern lets an unterminated string match up to the end of the data. Otherwise the search would start again at
+# each quote inside that string, which would take quadratic time.
 _TOKEN = re.compile(rb'"[^"\\]*(?:\\.[^"\\]*)*(?:"|\\?\Z)|[][{},]', re.DOTALL)
 _FIELD = re.compile(rb'\s*("[^"\\]*(?:\\.[^"\\]*)*")\s*:(.*)', re.DOTALL)
 _decode_name = msgspec.json.Decoder(str).decode
@@ -23,7 +24,10 @@ def elements(array: bytes) -> list[bytes]:
 
 
 def fields(mapping: bytes) -> dict[str, bytes]:
-    """Return the fields of a JSON object, undecoded. Raises ValueError, or msgspec.DecodeError for an invalid name."""
+    """Return the fields of a JSON object, undecoded.
+
+    Raises ValueError if the structure is invalid, and msgspec.DecodeError if a field name is invalid.
+    """
     found: dict[str, bytes] = {}
     for piece in _pieces(mapping):
         match = _FIELD.fullmatch(piece)
@@ -34,7 +38,7 @@ def fields(mapping: bytes) -> dict[str, bytes]:
 
 
 def _pieces(data: bytes) -> Iterator[bytes]:
-    """Yield the parts between the commas of the outermost brackets."""
+    """Yield the comma-separated parts of the outermost array or object."""
     depth = start = 0
     for match in _TOKEN.finditer(data):
         token = match[0]

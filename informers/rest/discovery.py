@@ -69,7 +69,10 @@ class _Versions(_Document):
 
 
 class Discovery:
-    """Sends its requests with `fetch(path, timeout)`, which returns the body of a GET or raises."""
+    """Finds resources through the discovery API of a server.
+
+    Requests are sent with `fetch(path, timeout)`, which returns the body of a GET response or raises an error.
+    """
 
     def __init__(self, fetch: Fetch) -> None:
         self._fetch = fetch
@@ -82,16 +85,16 @@ class Discovery:
 
     def resolve(self, api_version: str, *, kind: str = "", plural: str = "", timeout: float | None) -> ResourceInfo:
         """Find a resource by kind or by plural. Raises KindNotFoundError, and the errors of `fetch`."""
-        wanted = (api_version, kind, plural)
+        cache_key = (api_version, kind, plural)
         with self._lock:
-            known = self._known.get(wanted)
+            known = self._known.get(cache_key)
         if known is not None:
             return known
         infos = self._group_version(api_version, timeout)
         with self._lock:
-            for info in reversed(infos):  # the first resource of a kind wins
+            for info in reversed(infos):  # if several resources serve a kind, the first one wins
                 self._known[(api_version, info.kind, "")] = self._known[(api_version, "", info.plural)] = info
-            known = self._known.get(wanted)
+            known = self._known.get(cache_key)
         if known is not None:
             return known
         raise KindNotFoundError(
@@ -104,13 +107,14 @@ class Discovery:
     def forget(self, info: ResourceInfo) -> None:
         """Remove a resource from the cache, because the server no longer serves it in this form."""
         with self._lock:
-            for wanted in [wanted for wanted, known in self._known.items() if known == info]:
-                del self._known[wanted]
+            for cache_key in [cache_key for cache_key, known in self._known.items() if known == info]:
+                del self._known[cache_key]
 
     def resources(self, timeout: float | None) -> list[ResourceInfo]:
-        """Return all resources, each in the preferred version of its group or else in the next one that has it.
+        """Return all resources that the server serves, each in one version.
 
-        API groups whose server fails or returns an invalid response (aggregated ones) are logged and skipped.
+        That version is the preferred version of the API group, or else the first other version that has the resource.
+        If an API group fails or returns an invalid response, as aggregated API servers may, it is logged and skipped.
         """
         found: dict[tuple[str, str], ResourceInfo] = {}
         for api_version in chain(self._api_versions("/api", timeout), self._api_versions("/apis", timeout)):
@@ -132,7 +136,8 @@ class Discovery:
             yield from dict.fromkeys(version.groupVersion for version in [*preferred, *(group.versions or ())])
 
     def _group_version(self, api_version: str, timeout: float | None) -> list[ResourceInfo]:
-        if not _API_VERSION.fullmatch(api_version):  # it may come from an owner reference, and becomes part of a path
+        # Validate the API version, because it may come from an owner reference and becomes part of a URL path.
+        if not _API_VERSION.fullmatch(api_version):
             return []
         deadline = Deadline(timeout)
         try:
@@ -166,10 +171,10 @@ class Discovery:
         ]
 
     def _is_absent(self, api_version: str, timeout: float | None) -> bool:
-        """Whether the server lists its API versions, and this one is not among them.
+        """Return whether the server's list of API versions can be read and does not contain `api_version`.
 
-        A 404 for the version alone proves nothing: load balancers return it while no API server is available, and
-        proxies while an aggregated API server is down.
+        A 404 for the path of an API version does not prove that the version is absent. Load balancers also return 404
+        while no API server is available, and proxies return it while an aggregated API server is down.
         """
         try:
             return api_version not in self._api_versions("/apis" if "/" in api_version else "/api", timeout)
@@ -184,6 +189,8 @@ class Discovery:
             document = msgspec.json.decode(body, type=type)
         except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
             raise MalformedResponseError(f"{path}: the response is not a discovery document: {error}") from error
-        if document == type():  # otherwise any JSON object would mean that nothing is served
+        # All fields are optional, so an unrelated JSON object decodes to an empty document. Accepting it would make us
+        # conclude that the server serves nothing.
+        if document == type():
             raise MalformedResponseError(f"{path}: the response is not a discovery document: it is empty")
         return document

@@ -1,10 +1,11 @@
 """`Shape`: decodes a list page or a watch event in one pass, given the field names of its objects.
 
-Without known field names, an object must be split into a dict first, its metadata read in a second pass, and all of it
-copied a third time to remove managedFields. A `Shape` knows the names in advance: it decodes what identifies an object,
-keeps everything else as JSON, and encodes the parts again without the ones that were removed. Data that does not fit
-is rejected as a whole; the caller then uses the slower decoder and learns the new field names from it. Shapes are
-immutable.
+If the field names are not known, an object needs three passes: one to split it into a dict, one to read its metadata,
+and one to copy it without managedFields. A `Shape` knows the names in advance. It decodes the name, namespace, uid and
+resourceVersion, keeps everything else as undecoded JSON, and then encodes the object again without the removed fields.
+
+If any object in a page or event does not fit the shape, the whole page or event is rejected. The caller then uses the
+slower decoder, and creates a new shape with the field names that it finds. Shapes are immutable.
 """
 
 from __future__ import annotations
@@ -22,7 +23,8 @@ from informers.objects.source import ObjectSource
 
 ABSENT = msgspec.Raw()
 _MOST_FIELDS = 32  # more than any Kubernetes object has; limits what a malicious server can make us store
-_can_be_named = re.compile(r'[^"\\\x00-\x1f]*').fullmatch  # msgspec writes the names of fields as they are
+# msgspec writes field names without escaping them, so a shape supports only names that need no escapes in JSON.
+_can_be_named = re.compile(r'[^"\\\x00-\x1f]*').fullmatch
 
 _Text = str | None | msgspec.UnsetType
 
@@ -36,7 +38,11 @@ class ListMeta(msgspec.Struct, gc=False):
 
 
 class Metadata(msgspec.Struct, gc=False, forbid_unknown_fields=True, omit_defaults=True):
-    """ObjectMeta. The fields that identify an object are decoded, the others stay JSON. Null differs from absent."""
+    """The ObjectMeta of an object.
+
+    The fields that identify the object are decoded, and the other fields stay undecoded JSON. A null field is
+    distinguished from an absent field.
+    """
 
     name: _Text = msgspec.UNSET
     generateName: msgspec.Raw = ABSENT  # noqa: N815
@@ -56,7 +62,10 @@ class Metadata(msgspec.Struct, gc=False, forbid_unknown_fields=True, omit_defaul
 
 
 class Item(Protocol):
-    """A split object: its metadata, and all other fields as JSON, always including `kind` and `apiVersion`."""
+    """An object as a `Shape` decodes it.
+
+    All fields except `metadata` are undecoded JSON. The attributes `kind` and `apiVersion` always exist.
+    """
 
     metadata: Metadata
     kind: msgspec.Raw
@@ -64,7 +73,7 @@ class Item(Protocol):
 
 
 class PageOf(Protocol):
-    """A split list."""
+    """A list page as a `Shape` decodes it."""
 
     kind: str | None
     items: list[Item] | None
@@ -72,7 +81,7 @@ class PageOf(Protocol):
 
 
 class EventOf(Protocol):
-    """A split watch event."""
+    """A watch event as a `Shape` decodes it."""
 
     type: str
     object: Item
@@ -106,14 +115,15 @@ class Shape:
         self.event: Callable[[bytes | bytearray | memoryview], EventOf] = msgspec.json.Decoder(event).decode
 
     def with_fields(self, fields: Iterable[str]) -> Shape:
-        """Return a shape that also accepts these fields; `self` if it already does, or if there would be too many.
+        """Return a shape that also accepts these fields.
 
-        Names that need escaping in JSON are not supported: objects that have them always take the slower path.
+        Return `self` if it already accepts them, or if the new shape would have too many fields. Names that need
+        escaping in JSON are not supported, so objects with such names always go through the slower decoder.
         """
-        wanted = self.fields.union(filter(_can_be_named, fields))
-        if wanted == self.fields or len(wanted) > _MOST_FIELDS:
+        combined = self.fields.union(filter(_can_be_named, fields))
+        if combined == self.fields or len(combined) > _MOST_FIELDS:
             return self
-        return Shape(wanted)
+        return Shape(combined)
 
 
 def _struct(name: str, fields: list[Any], **options: Any) -> type[Any]:
@@ -124,13 +134,13 @@ COMMON = Shape(("spec", "status"))
 
 
 def maker(source: ObjectSource, *, managed_fields: bool, drop_kind: bool) -> Callable[[Sequence[Item]], list[Object]]:
-    """Return a function that makes objects from split items. The items must not be used afterwards.
+    """Return a function that converts items to `Object` instances. The items must not be used after the conversion.
 
     The arguments have the same meaning as in `informers.objects.object.build`.
     """
     # Sharing namespace strings saves memory and makes comparing keys faster.
     shared = StringInterner()
-    new = tuple.__new__  # `ObjectKey(namespace, name)` would call a Python function
+    new = tuple.__new__  # faster than `ObjectKey(namespace, name)`, which calls a Python function
 
     def make(items: Sequence[Item]) -> list[Object]:
         objects: list[Object] = []

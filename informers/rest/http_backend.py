@@ -111,11 +111,14 @@ class HttpBackend:
         )
 
     def _not_found(self, error: ApiError, request: Request, timeout: float | None) -> ApiError:
-        """Return the error that a 404 really means.
+        """Return the error that a 404 really means: a missing object, a missing kind, or an unavailable server.
 
         Load balancers, and proxies in front of aggregated API servers, also return 404 while no server is available. So
-        a 404 means that an object does not exist only if the response names the object, and that a kind does not exist
-        only if discovery confirms it. The 404 for a subresource that a custom resource lacks names the object too.
+        we conclude that an object does not exist only if the response names the object, and that a kind does not exist
+        only if discovery confirms it.
+
+        If a custom resource lacks the requested subresource, the 404 names the object even though the object exists.
+        So we also check that discovery lists the subresource.
         """
         if _names_object(error) and _serves(request.info, request.subresource):
             return error
@@ -128,7 +131,7 @@ class HttpBackend:
             served = False
         except RequestError as failure:
             _log.debug("%s: discovery failed after a 404 for %s: %s", self.server, request.resource, failure)
-            served = True  # nothing proves the opposite
+            served = True  # without an answer from discovery, assume that the kind is still served
         else:
             if not _serves(current, request.subresource):
                 message = f"the server does not serve {info.plural}/{request.subresource} in {info.api_version}"
@@ -144,7 +147,7 @@ class HttpBackend:
 
     def exec(self, request: Request, command: Command, timeout: float | None) -> CommandResult:
         """See `Backend.exec`."""
-        from informers.rest.pod_exec import execute  # here, because few programs need wsproto
+        from informers.rest.pod_exec import execute  # imported late, because it loads wsproto, which few programs need
 
         try:
             return execute(self._transport, request, command, timeout)
@@ -169,7 +172,8 @@ class HttpBackend:
         timeout: float | None,
     ) -> bytes:
         """See `Backend.raw`."""
-        headers = {name.title(): value for name, value in (headers or {}).items()}  # so that they replace ours
+        # Normalize the case of the names, so that the caller's headers replace our default headers of the same name.
+        headers = {name.title(): value for name, value in (headers or {}).items()}
         call = Call(method, path, "raw", path, query=query, body=body, headers=headers)
         try:
             return self._transport.call(call, timeout)

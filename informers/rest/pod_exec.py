@@ -1,7 +1,7 @@
 """Runs a command in a container, over the WebSocket protocol of client-go's ``remotecommand``.
 
-The transport sends the handshake like any other request, so TLS, proxies, credentials and the deadline are the
-client's. wsproto reads and writes the frames. Each message begins with the number of a channel.
+The transport sends the handshake like any other request, so the client's TLS settings, proxy, credentials and deadline
+apply. wsproto reads and writes the frames. The first byte of each message is the number of its channel, such as stdout.
 """
 
 from __future__ import annotations
@@ -22,7 +22,8 @@ from informers.transport.response import Response
 from informers.transport.transport import Call, Transport
 from workqueue.clock import Deadline
 
-_V5, _V4 = "v5.channel.k8s.io", "v4.channel.k8s.io"  # only version 5, since Kubernetes 1.30, can end the input
+# Only protocol version 5, available since Kubernetes 1.30, can signal the end of standard input.
+_V5, _V4 = "v5.channel.k8s.io", "v4.channel.k8s.io"
 _STDIN, _STDOUT, _STDERR, _STATUS, _CLOSE = 0, 1, 2, 3, 255
 _STATUS_BYTES = 1 << 16
 _MESSAGE_BYTES = 1 << 12
@@ -70,7 +71,7 @@ def _exit_code(status: dict[str, Any]) -> int | None:
 
 
 class _Output:
-    """Sorts the fragments of messages into their channels, up to a limit for each."""
+    """Collects the fragments of WebSocket messages by channel, up to a size limit for each channel."""
 
     def __init__(self, limit: int) -> None:
         self._limits = {_STDOUT: limit, _STDERR: limit, _STATUS: _STATUS_BYTES}
@@ -120,13 +121,15 @@ class _Session:
     def _receive(self) -> None:
         try:
             data = b"".join(self._response.read())
-        except ConnectionResetError:  # also after the status, if the server has left input unread
+        except ConnectionResetError:
+            # A reset need not be a failure. It also follows the final status if the server has left input unread.
             data = b""
         self._frames.receive_data(data or None)
         for event in self._frames.events():
             if isinstance(event, BytesMessage):
                 self._output.add(event)
-            # A server that sends pings and reads nothing must not make our replies pile up.
+            # Answer a ping only if nothing is waiting to be sent. Otherwise our replies would pile up in memory if the
+            # server keeps sending pings without reading.
             elif isinstance(event, Ping) and not self._response.connection.is_sending:
                 self._send(event.response())
             elif isinstance(event, CloseConnection):

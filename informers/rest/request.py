@@ -34,7 +34,8 @@ _METHODS = {
     "delete": "DELETE",
     "deletecollection": "DELETE",
 }
-# JSON allows these in a string, but YAML reads them as line breaks or refuses them (YAML 1.1, sections 5.1 and 5.4).
+# JSON allows these characters in a string, but YAML reads them as line breaks or rejects them (YAML 1.1, sections 5.1
+# and 5.4).
 _SPECIAL_IN_YAML = re.compile(r"[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
 
 
@@ -42,8 +43,8 @@ _SPECIAL_IN_YAML = re.compile(r"[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
 class ResourceInfo:
     """A resource as described by discovery.
 
-    `subresources` are bare names (``status``, ``binding``). `categories` are the groups of resources that it belongs
-    to, such as ``all`` in ``kubectl get all``.
+    `subresources` are names without the resource prefix, such as ``status`` and ``binding``. `categories` are the
+    groups of resources that this resource belongs to, such as ``all`` in ``kubectl get all``.
     """
 
     api_version: str
@@ -84,8 +85,10 @@ def group_path(api_version: str) -> str:
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """One request. `verb` is the Kubernetes verb. An empty namespace means all namespaces, or a cluster-scoped
-    resource. Raises InvalidNameError if a part would change the meaning of the path.
+    """One request to the Kubernetes API.
+
+    `verb` is the Kubernetes verb. An empty namespace means all namespaces, or a cluster-scoped resource. The
+    constructor raises InvalidNameError if the namespace, name or subresource is not a valid URL path segment.
     """
 
     verb: str
@@ -98,7 +101,7 @@ class Request:
     content_type: str = "application/json"
     accept: str = "application/json"
     about: ObjectKey | None = None
-    """The key of the object to create, whose name is only in the body."""
+    """For a create request, the key of the new object. Its name is only in the body, so `name` is empty."""
 
     def __post_init__(self) -> None:
         for what, value in (("namespace", self.namespace), ("name", self.name), ("subresource", self.subresource)):
@@ -147,7 +150,10 @@ class Command:
 
 @dataclass(frozen=True, slots=True)
 class CommandResult:
-    """How a command in a container has ended. `truncated`: output beyond the limit was discarded."""
+    """The exit code and output of a command that ran in a container.
+
+    `truncated` is True if output beyond the size limit was discarded.
+    """
 
     exit_code: int = 0
     stdout: bytes = b""
@@ -159,7 +165,7 @@ class Backend(Protocol):
     """Executes requests. Thread-safe. `timeout` is the total time in seconds; None means no limit."""
 
     outage: Outage
-    """Shared by all readers of this server."""
+    """Coordinates the reconnection attempts of all informers that read from this server."""
 
     @property
     def server(self) -> str:
@@ -167,16 +173,22 @@ class Backend(Protocol):
 
     @property
     def namespace(self) -> str:
-        """The namespace that the configuration names."""
+        """The default namespace from the client configuration."""
 
     def watch_list_support(self, resource: str) -> WatchListSupport:
-        """Whether the server streams lists of a resource; shared by all who pass the same name for it."""
+        """Return the record of whether the server supports streaming lists (WatchList) for a resource.
+
+        All callers that pass the same `resource` string share one record.
+        """
 
     def cancel_scope(self, cancellation: Cancellation) -> AbstractContextManager[None]:
-        """Let `cancellation` end the requests that this thread makes inside the block, discovery included."""
+        """Let `cancellation` abort the requests, including discovery, that this thread makes inside the block."""
 
     def resolve(self, api_version: str, *, kind: str = "", plural: str = "", timeout: float | None) -> ResourceInfo:
-        """Find a resource by kind or by plural. Raises KindNotFoundError, which is never cached."""
+        """Find a resource by kind or by plural.
+
+        Raises KindNotFoundError if there is no such resource. This negative result is never cached.
+        """
 
     def resources(self, timeout: float | None) -> list[ResourceInfo]:
         """Return all resources that the server serves, each in its preferred version."""
@@ -187,13 +199,16 @@ class Backend(Protocol):
     def watch(
         self, request: Request, decoder: ObjectDecoder, *, timeout: float | None, seconds: float | None
     ) -> WatchStream:
-        """Open a watch within `timeout` seconds; the server was asked to end it after `seconds`."""
+        """Open a watch, and take at most `timeout` seconds to do so.
+
+        `seconds` is the time after which the request asks the server to end the watch.
+        """
 
     def exec(self, request: Request, command: Command, timeout: float | None) -> CommandResult:
         """Run a command through the exec subresource of a pod, and wait until it ends."""
 
     def remaining(self) -> float | None:
-        """Return the seconds after which this backend refuses all requests, or None if it has no deadline."""
+        """Return the seconds left until this backend rejects all requests, or None if it has no deadline."""
 
     def raw(
         self,
@@ -266,7 +281,10 @@ def metadata_of(obj: Mapping[str, Any]) -> Mapping[str, Any]:
 
 
 def key_of(obj: Mapping[str, Any], info: ResourceInfo) -> ObjectKey:
-    """Return the key of an object that is to be written; its name may be empty. Raises ValueError for a wrong scope."""
+    """Return the key of an object that is about to be written. The name in the key may be empty.
+
+    Raises ValueError if the object's namespace does not fit the scope of the resource.
+    """
     metadata = metadata_of(obj)
     key = ObjectKey(metadata.get("namespace") or "", metadata.get("name") or "")
     check_scope(key, info.kind, namespaced=info.namespaced)
@@ -280,7 +298,10 @@ def check_key(info: ResourceInfo, key: ObjectKey) -> None:
 
 
 def scope(info: ResourceInfo, namespace: str | None) -> str:
-    """Return the namespace of a list or watch, "" for all. Raises ScopeError if the resource is cluster-scoped."""
+    """Return the namespace for a list or watch request, or "" for all namespaces.
+
+    Raises ScopeError if a namespace is given for a cluster-scoped resource.
+    """
     namespace = as_namespace(namespace)
     if namespace and not info.namespaced:
         raise ScopeError(
@@ -292,8 +313,8 @@ def scope(info: ResourceInfo, namespace: str | None) -> str:
 def body_of(obj: Mapping[str, Any], info: ResourceInfo, subresource: str | None) -> bytes:
     """Return the JSON of an object that is to be written, with apiVersion and kind added if they are missing.
 
-    Raises ValueError if it has another apiVersion or kind than the resource. Subresources other than status have their
-    own kinds, so they are sent unchanged.
+    Raises ValueError if the object's apiVersion or kind differs from the resource's. Subresources other than status
+    have their own kinds, so an object for such a subresource is sent unchanged.
     """
     if subresource not in (None, "", "status"):
         return obj.to_json() if isinstance(obj, Object) else _encode(dict(obj))
@@ -308,8 +329,12 @@ def body_of(obj: Mapping[str, Any], info: ResourceInfo, subresource: str | None)
 
 
 def apply_body_of(obj: Mapping[str, Any], info: ResourceInfo, subresource: str | None) -> bytes:
-    """Like `body_of`, but return JSON that means the same in YAML, which is how the server reads an apply request."""
-    return yaml_safe(body_of(dict(obj), info, subresource))  # an Object's own JSON may have escapes that YAML lacks
+    """Return the body of an apply request, which is like the result of `body_of` but also safe to parse as YAML.
+
+    The server parses an apply request as YAML, so the JSON must have the same meaning in both formats.
+    """
+    # `dict(obj)` makes `body_of` encode an `Object` again, because its stored JSON may use escapes that YAML lacks.
+    return yaml_safe(body_of(dict(obj), info, subresource))
 
 
 def yaml_safe(body: bytes) -> bytes:

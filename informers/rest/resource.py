@@ -1,8 +1,11 @@
 """`Resource`: get, list, watch and write objects of one kind.
 
-It checks arguments, builds `Request` values and decodes the responses; the client's backend sends them. It accepts
-dicts, `Object`s and models, and returns `Object`s or models. No request is retried behind the caller's back, and no
-call takes longer than `timeout`, its total time in seconds (by default the client's).
+A `Resource` checks arguments, builds `Request` values and decodes the responses. The client's backend sends the
+requests. A `Resource` accepts dicts, `Object`s and models, and returns `Object`s or models.
+
+Except in `wait_until`, a `Resource` does not retry failed requests. The transport retries only requests that the server
+has not processed. Unless a method says otherwise, `timeout` is the limit in seconds for the whole call, by default the
+client's timeout.
 """
 
 from __future__ import annotations
@@ -58,7 +61,8 @@ _PATCH_TYPES: Mapping[str, str] = {
     "strategic": "application/strategic-merge-patch+json",
     "apply": "application/apply-patch+yaml",
 }
-_WHOLE_OBJECT = ("", "status", "approval", "ephemeralcontainers", "finalize", "resize")  # subresources that return it
+# The subresources that return the whole object. "" stands for a request without a subresource.
+_WHOLE_OBJECT = ("", "status", "approval", "ephemeralcontainers", "finalize", "resize")
 _PARTIAL = "application/json;as=PartialObjectMetadata{};g=meta.k8s.io;v=v1,application/json"
 _encode = msgspec.json.Encoder(enc_hook=plain).encode
 
@@ -71,10 +75,11 @@ class Resource(Generic[ModelT]):
 
     Every call raises a subclass of `ApiError` if the server returns an error (`KindNotFoundError` while it does not
     serve the kind), a subclass of `TransportError` if no response arrives, and `MalformedResponseError` if the response
-    is invalid. For writes, `maybe_applied` of the error says whether the write may have taken effect.
+    is invalid. For writes, the error's `maybe_applied` attribute says whether the write may have taken effect.
 
-    The resource of a model class returns models, except in `watch` and `list_watch`. It raises `MalformedObjectError`
-    if an object does not match the class, even if that is the result of a successful write.
+    A resource that was created for a model class returns models, except in `watch` and `list_watch`. It raises
+    `MalformedObjectError` if an object in a response does not match the class. This can happen even after a write has
+    succeeded.
 
     >>> from pysedna.testing import FakeClient
     >>> maps = FakeClient().resource("v1", "ConfigMap")
@@ -86,7 +91,7 @@ class Resource(Generic[ModelT]):
     :param api_version: such as "apps/v1"
     :param kind: such as "Deployment"
     :param model: the class of the objects that are returned
-    :param timeout: the default total time of a call, in seconds; None means no limit
+    :param timeout: the default time limit for a whole call, in seconds; None means no limit
     :param cache: holds the decoded fields of objects; shared by all resources of a client
     :param compression: compresses objects for the caches of informers
     :param managed_fields: keep metadata.managedFields
@@ -113,7 +118,7 @@ class Resource(Generic[ModelT]):
         self._compression = compression
         self._managed_fields = managed_fields
         self._info: ResourceInfo | None = None
-        self._decoders: dict[bool, ObjectDecoder] = {}  # by `metadata_only`; created when they are first needed
+        self._decoders: dict[bool, ObjectDecoder] = {}  # keyed by `metadata_only`, and created on first use
 
     def __repr__(self) -> str:
         return f"<Resource {self.description}>"
@@ -125,7 +130,7 @@ class Resource(Generic[ModelT]):
 
     @property
     def backend(self) -> Backend:
-        """What executes the requests; see `Client.wrap`."""
+        """The backend that executes the requests; see `Client.wrap`."""
         return self._backend
 
     @property
@@ -140,7 +145,7 @@ class Resource(Generic[ModelT]):
     def info(self, *, timeout: float | None = None) -> ResourceInfo:
         """Return what discovery says about the resource. The first call asks the server.
 
-        :param timeout: the total time in seconds; by default the client's
+        :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
         :raises KindNotFoundError: the server does not serve the kind
         """
         info = self._info
@@ -157,8 +162,8 @@ class Resource(Generic[ModelT]):
 
         :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
         :param subresource: such as "status" or "scale"
-        :param timeout: the total time in seconds; by default the client's
-        :raises NotFoundError: it does not exist
+        :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
+        :raises NotFoundError: the object does not exist
         """
         deadline = self._deadline(timeout)
         return self._send(self._request("get", key, subresource, deadline), deadline)
@@ -182,12 +187,12 @@ class Resource(Generic[ModelT]):
         :param namespace: None means all namespaces
         :param label_selector: such as "app=web,tier!=cache"; see `LabelSelector.of`
         :param field_selector: such as "spec.nodeName=node-1"; the server supports only a few fields per kind
-        :param limit: the most objects in a page; None returns all
+        :param limit: the maximum number of objects in a page; None returns all objects
         :param continue_: the token from the previous page
-        :param resource_version: None returns the latest state, "0" any state that the server has cached
+        :param resource_version: None returns the latest state, and "0" returns any state that the server has cached
         :param resource_version_match: "Exact" or "NotOlderThan"; see "Resource versions" in the Kubernetes API concepts
         :param metadata_only: fetch the objects without spec, data and status
-        :param timeout: the total time in seconds; by default the client's
+        :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
         :raises ExpiredError: the version or token is too old
         :raises ValueError: `limit` is negative
         """
@@ -222,13 +227,13 @@ class Resource(Generic[ModelT]):
     ) -> Iterator[ModelT]:
         """Iterate over a list, fetching each page when it is needed, like client-go's ``ListPager``.
 
-        :param page_size: the most objects per request
+        :param page_size: the maximum number of objects per request
         :param namespace: None means all namespaces
         :param label_selector: such as "app=web,tier!=cache"; see `LabelSelector.of`
         :param field_selector: such as "spec.nodeName=node-1"; the server supports only a few fields per kind
         :param metadata_only: fetch the objects without spec, data and status
-        :param timeout: seconds for each page; by default the client's
-        :raises ExpiredError: the server no longer has the remaining pages, by default after five minutes
+        :param timeout: the time limit for each page, in seconds; by default the client's timeout
+        :raises ExpiredError: the continue token has expired, which by default happens after five minutes
         :raises MalformedResponseError: the server returned the same continue token twice
         """
         token: str | None = None
@@ -265,7 +270,7 @@ class Resource(Generic[ModelT]):
         metadata_only: bool = False,
         timeout: float | None = None,
     ) -> WatchStream:
-        """Open a stream of changes. ERROR events are raised.
+        """Open a stream of changes. If the server sends an ERROR event, reading the stream raises it as an exception.
 
         The stream is a context manager. Close it, or its connection stays open until it is garbage-collected; `close()`
         may be called from any thread and ends a blocked read.
@@ -274,13 +279,13 @@ class Resource(Generic[ModelT]):
         :param label_selector: such as "app=web,tier!=cache"; see `LabelSelector.of`
         :param field_selector: such as "spec.nodeName=node-1"; the server supports only a few fields per kind
         :param resource_version: watch for changes after this version; None begins with the current objects
-        :param timeout_seconds: asks the server to end the stream after that time; 30 s later, the connection counts as
-            dead
+        :param timeout_seconds: ask the server to end the stream after this time. If the stream is still open 30 s
+            later, the connection is considered dead
         :param allow_bookmarks: let the server send BOOKMARK events, which carry only a version
         :param send_initial_events: begin with the current objects, and mark their end with a bookmark (KEP-3157)
-        :param resource_version_match: only with `send_initial_events`, for which it is "NotOlderThan" by default
+        :param resource_version_match: applies only with `send_initial_events`, and then defaults to "NotOlderThan"
         :param metadata_only: fetch the objects without spec, data and status
-        :param timeout: seconds to open the watch; by default the client's
+        :param timeout: the time limit for opening the watch, in seconds; by default the client's timeout
         """
         deadline = self._deadline(timeout)
         if send_initial_events and resource_version_match is None:
@@ -303,9 +308,9 @@ class Resource(Generic[ModelT]):
 
     @checked
     def with_managed_fields(self, keep: bool = True) -> Resource[ModelT]:
-        """Return a resource whose objects have their metadata.managedFields, whatever the client does.
+        """Return a resource whose objects keep their metadata.managedFields, regardless of the client's setting.
 
-        :param keep: False removes them instead
+        :param keep: pass False to get a resource that always removes managedFields instead
         """
         if keep == self._managed_fields:
             return self
@@ -336,12 +341,12 @@ class Resource(Generic[ModelT]):
         managed_fields: bool | None = None,
         metadata_only: bool = False,
     ) -> ResourceListWatch:
-        """Return a source for a `Reflector` or `SharedInformer`: this resource in one scope.
+        """Return a source from which a `Reflector` or `SharedInformer` can list and watch the selected objects.
 
         :param namespace: None means all namespaces
         :param label_selector: such as "app=web,tier!=cache"; see `LabelSelector.of`
         :param field_selector: such as "spec.nodeName=node-1"; the server supports only a few fields per kind
-        :param managed_fields: keep metadata.managedFields; by default as the client does
+        :param managed_fields: keep metadata.managedFields; by default the client's setting applies
         :param metadata_only: fetch the objects without spec, data and status
         """
         namespace = as_namespace(namespace)
@@ -375,7 +380,7 @@ class Resource(Generic[ModelT]):
         :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
         :param predicate: called with each state of the object, or None while it does not exist
         :param timeout: in seconds; None means no limit
-        :raises Timeout: the predicate did not hold in time; the message has the last failure, if any
+        :raises Timeout: the predicate did not become true in time; the message includes the last request error, if any
         """
         key = as_key(key)
         check_name(f"{self._name} name", key.name)
@@ -384,7 +389,7 @@ class Resource(Generic[ModelT]):
 
         def read(timeout: float | None) -> ObjectList:
             deadline = self._deadline(timeout)
-            # Without a namespace the list would cover all namespaces, but no item would have this key.
+            # Check the key first. If it lacked a required namespace, we would list all namespaces and never find it.
             check_key(self.info(timeout=deadline.left()), key)
             return self.untyped().list(**selected, timeout=deadline.left())
 
@@ -417,16 +422,18 @@ class Resource(Generic[ModelT]):
     ) -> ModelT:
         """Create an object, and return it as stored.
 
-        :param obj: has metadata.name, or metadata.generateName to let the server choose; apiVersion and kind are
-            optional
-        :param subresource: create this subresource, such as "binding" or "eviction", of the object that `obj` names
+        :param obj: the object, with metadata.name, or with metadata.generateName to let the server choose a name.
+            apiVersion and kind are optional
+        :param subresource: create this subresource, such as "binding" or "eviction", for the existing object whose
+            name is in `obj`
         :param dry_run: let the server check the request and respond as usual, but store nothing
         :param field_manager: recorded as the owner of the fields that are set; by default the program's name
         :param field_validation: how the server treats unknown and duplicate fields; by default "Warn"
-        :param timeout: the total time in seconds; by default the client's
+        :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
         :raises AlreadyExistsError: the name is taken
         :raises InvalidError: the server's validation failed
-        :raises ValueError: the namespace or kind of `obj` does not fit, or a subresource has no name
+        :raises ValueError: the namespace or kind of `obj` does not fit the resource, or `subresource` is given and
+            `obj` has no name
         """
         deadline = self._deadline(timeout)
         info = self.info(timeout=deadline.left())
@@ -460,20 +467,21 @@ class Resource(Generic[ModelT]):
     ) -> ModelT:
         """Replace an object if it has not changed since it was read, and return it as stored.
 
-        A model costs one more request: the object is read first, to keep the fields that the class does not know.
+        Replacing a model takes one extra request. The stored object is read first, so that the fields that the model
+        class does not declare are preserved.
 
         :param obj: the whole object, with the resourceVersion that was read
         :param subresource: such as "status" or "scale"
-        :param unconditional: send no resourceVersion and overwrite any changes; the server rejects that for custom
-            resources
+        :param unconditional: send no resourceVersion, and overwrite any concurrent changes. The server rejects
+            unconditional updates of custom resources
         :param dry_run: let the server check the request and respond as usual, but store nothing
         :param field_manager: recorded as the owner of the fields that are set; by default the program's name
         :param field_validation: how the server treats unknown and duplicate fields; by default "Warn"
-        :param timeout: the total time in seconds; by default the client's
+        :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
         :raises ConflictError: the object has changed
-        :raises NotFoundError: it does not exist
-        :raises ValueError: `obj` lacks its name, namespace or resourceVersion; or it is a model, and it is unclear
-            what became of a list item with unknown fields
+        :raises NotFoundError: the object does not exist
+        :raises ValueError: `obj` lacks its name, namespace or resourceVersion. Also raised for a model if a list item
+            has fields that the class does not declare, and it cannot be determined whether it was changed or removed
         """
         deadline = self._deadline(timeout)
         info = self.info(timeout=deadline.left())
@@ -514,11 +522,11 @@ class Resource(Generic[ModelT]):
         :param dry_run: let the server check the request and respond as usual, but store nothing
         :param field_manager: recorded as the owner of the fields that are set; by default the program's name
         :param field_validation: how the server treats unknown and duplicate fields; by default "Warn"
-        :param timeout: the total time in seconds; by default the client's
+        :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
         :raises ConflictError: the patch has a resourceVersion that is not the current one
         :raises InvalidError: the result is invalid
         :raises NotFoundError: the object does not exist
-        :raises ValueError: `patch` does not fit `type`
+        :raises ValueError: `patch` is a mapping although `type` is "json", or a list although `type` is not "json"
         """
         if (type == "json") != (not isinstance(patch, Mapping)):
             raise ValueError("patch: expected a list of operations for a JSON patch, and a mapping for any other type")
@@ -541,13 +549,14 @@ class Resource(Generic[ModelT]):
     ) -> ModelT:
         """Set the fields that this manager owns (server-side apply). Creates the object if it does not exist.
 
-        :param obj: name, namespace, and all fields that the manager wants; those that it no longer names are removed
-        :param field_manager: the name under which the server records these fields; keep it stable
-        :param force: take over fields of other managers, as controllers should
+        :param obj: the name, the namespace, and all desired fields of this manager. Fields that the manager applied
+            earlier and now omits are removed
+        :param field_manager: the name under which the server records these fields; use the same name in every call
+        :param force: take over conflicting fields from other managers, as is recommended for controllers
         :param subresource: such as "status" or "scale"
         :param dry_run: let the server check the request and respond as usual, but store nothing
         :param field_validation: how the server treats unknown and duplicate fields; by default "Warn"
-        :param timeout: the total time in seconds; by default the client's
+        :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
         :raises ConflictError: another manager owns one of the fields with a different value
         :raises ValueError: the name, the namespace or `field_manager` is missing
         """
@@ -562,7 +571,8 @@ class Resource(Generic[ModelT]):
         query = write_options(dry_run, field_manager, field_validation)
         if force:
             query["force"] = "true"
-        if not isinstance(obj, Mapping) and metadata_of(manifest).get("creationTimestamp"):  # it was read, not built
+        # A model with a creationTimestamp was read from the server, so decoding may have dropped some of its fields.
+        if not isinstance(obj, Mapping) and metadata_of(manifest).get("creationTimestamp"):
             manifest = self._complete(manifest, type(obj), key, subresource, deadline)
         body = apply_body_of(manifest, info, subresource)
         return self._send(
@@ -584,19 +594,20 @@ class Resource(Generic[ModelT]):
     ) -> ModelT | None:
         """Delete an object.
 
-        Returns the object's state if the server sends it, and always if the object is only marked for deletion because
-        it has finalizers or a grace period. Returns None if the server only confirms that the object is gone.
+        Returns the object's state if the server sends it. The server always does so if the object is only marked for
+        deletion, because it has finalizers or a grace period. Returns None if the server only confirms that the object
+        is gone.
 
         :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
-        :param propagation: whether dependents are deleted afterwards, first, or not at all; the default depends on the
-            kind
-        :param grace_period: seconds that a pod gets to terminate; by default those of its spec
-        :param uid: delete only the object with this uid, not a later one of the same name
-        :param resource_version: delete it only if it still has this version
+        :param propagation: whether dependents are deleted after the object ("Background"), before it ("Foreground"),
+            or not at all ("Orphan"); the default depends on the kind
+        :param grace_period: the seconds that a pod gets to terminate; by default the grace period in its spec
+        :param uid: delete the object only if it has this uid, so that a re-created object of the same name is kept
+        :param resource_version: delete the object only if it still has this version
         :param dry_run: let the server check the request and respond as usual, but store nothing
-        :param timeout: the total time in seconds; by default the client's
-        :raises ConflictError: it has another uid or version
-        :raises NotFoundError: it does not exist
+        :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
+        :raises ConflictError: the object's uid or resourceVersion differs from the given one
+        :raises NotFoundError: the object does not exist
         :raises ValueError: `uid` or `resource_version` is empty, or `key` is an object of another kind
         """
         deadline = self._deadline(timeout)
@@ -625,11 +636,11 @@ class Resource(Generic[ModelT]):
         :param namespace: required, unless the kind is cluster-scoped
         :param label_selector: such as "app=web,tier!=cache"; see `LabelSelector.of`
         :param field_selector: such as "spec.nodeName=node-1"; the server supports only a few fields per kind
-        :param propagation: whether dependents are deleted afterwards, first, or not at all; the default depends on the
-            kind
-        :param grace_period: seconds that a pod gets to terminate; by default those of its spec
+        :param propagation: whether dependents are deleted after their owner ("Background"), before it ("Foreground"),
+            or not at all ("Orphan"); the default depends on the kind
+        :param grace_period: the seconds that a pod gets to terminate; by default the grace period in its spec
         :param dry_run: let the server check the request and respond as usual, but store nothing
-        :param timeout: the total time in seconds; by default the client's
+        :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
         :raises ValueError: `namespace` is missing, or the selectors are given but empty
         """
         deadline = self._deadline(timeout)
@@ -662,11 +673,11 @@ class Resource(Generic[ModelT]):
     def _complete(
         self, manifest: Mapping[str, Any], model: type[Any], key: ObjectKey, subresource: str | None, deadline: Deadline
     ) -> Mapping[str, Any]:
-        """Return the JSON of a model with the fields of the stored object that its class does not know."""
+        """Read the stored object, and return `manifest` plus the stored fields that `model` does not declare."""
         part = None if subresource in _WHOLE_OBJECT else subresource
         stored = self._fetch(self._request("get", key, part, deadline), deadline)
         if metadata_of(manifest).get("resourceVersion") not in (None, "", "0", stored.resource_version):
-            return manifest  # the server will report the conflict
+            return manifest  # the object has changed, so the server will reject the write with a conflict
         before = to_json(stored.decode(model))
         merged: Mapping[str, Any] = keep_unknown_fields(stored.to_dict(), before, manifest)
         return merged
@@ -690,7 +701,8 @@ class Resource(Generic[ModelT]):
         content_type: str = "application/json",
     ) -> Request:
         info = self.info(timeout=deadline.left())
-        # A child often has the name of its owner, so a write with the wrong object would succeed.
+        # An object may be passed as the key. Check its kind before a write, because a child often has the same name as
+        # its owner, so passing the wrong one of the two would go unnoticed.
         if verb != "get" and not isinstance(key, str | tuple) and kind_name(key) not in ("", info.kind):
             raise ValueError(f"key: expected a key or a {info.kind}, got a {kind_name(key)}")
         key = as_key(key)
@@ -704,7 +716,7 @@ class Resource(Generic[ModelT]):
 
     def _fetch(self, request: Request, deadline: Deadline) -> Object:
         body = self._call(request, deadline.left())
-        # a subresource may return another kind, and so may a delete
+        # The response for a subresource or a delete may have a different kind, such as Scale or Status.
         own = not request.subresource or request.subresource == "status"
         if own and request.verb != "delete":
             return self._decoder_for(request.info, False).object(body)

@@ -1,4 +1,4 @@
-"""`ResourceListWatch`: one resource in one scope, as a source for a `Reflector`."""
+"""`ResourceListWatch`: the source from which a `Reflector` lists and watches the selected objects of one resource."""
 
 from __future__ import annotations
 
@@ -12,21 +12,24 @@ from informers.rest.request import ResourceInfo
 from informers.transport.exchange import Cancellation
 
 _PACE = 64 << 10
-"""Bytes per second. The size of a list is not known in advance, so a fixed timeout would cut off large ones. A
-connection slower than this is of no use to a cache, and a server that sends a byte now and then must not block it
-forever."""
+"""The minimum download rate for a list, in bytes per second.
+
+The size of a list is not known in advance, so a fixed timeout would cut off large lists. Instead, received data extends
+the deadline at this rate. A slower connection is of no use to a cache, and a server that sends a byte now and then must
+not block the cache forever.
+"""
 _METADATA_PAGE = 2000
 
 
 class ResourceListWatch(ListWatch):
     """Lists and watches a resource. Created by `Resource.list_watch`.
 
-    Unlike in `Resource.list`, `timeout` limits how long a list makes no progress: each 64 KiB received extend it by a
-    second. A large list is not cut off while it arrives; a stalled one is.
+    Unlike in `Resource.list`, `timeout` is not a limit for the total time. Each 64 KiB received extends the deadline by
+    one second. A large list therefore does not time out while it keeps arriving, but a stalled list does.
 
-    :param read: `Resource.list`, with the scope already bound
-    :param open_watch: `Resource.watch`, with the scope already bound
-    :param known_info: returns what discovery has said about the resource, or None before the first request
+    :param read: `Resource.list`, with the namespace and selectors already bound
+    :param open_watch: `Resource.watch`, with the namespace and selectors already bound
+    :param known_info: returns the discovery information about the resource, or None before the first request
     :param cancel_scope: makes a cancellation apply to the requests of this thread; see `Backend.cancel_scope`
     """
 
@@ -64,7 +67,7 @@ class ResourceListWatch(ListWatch):
         return source
 
     def interrupt(self) -> None:
-        """Abort the requests in flight and make later ones fail. Open watches are not affected: close them."""
+        """Abort the requests in flight and make later requests fail. Open watches must be closed separately."""
         self._cancellation.cancel()
 
     def list(
@@ -131,6 +134,6 @@ class ResourceListWatch(ListWatch):
 
 
 def describe_scope(namespace: str | None, labels: str | None, fields: str | None) -> str:
-    """Return the part of a source's description that names its scope, with a leading space; "" for all objects."""
+    """Describe the namespace and selectors of a source, with a leading space. Return "" if it selects all objects."""
     selected = "".join(f" ({name} {text})" for name, text in (("labels", labels), ("fields", fields)) if text)
     return (f" in namespace {namespace}" if namespace else "") + selected

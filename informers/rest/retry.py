@@ -1,4 +1,4 @@
-"""`retry_on_conflict`: repeats a read and a write while others change the object in between."""
+"""`retry_on_conflict`: repeats a read-modify-write cycle if another client has changed the object in between."""
 
 from __future__ import annotations
 
@@ -46,12 +46,13 @@ def retry_on_conflict(
     If `fn` is async or returns an awaitable, this function returns a coroutine: ``await retry_on_conflict(write)``.
     The delays then do not block the event loop.
 
-    :param fn: reads the object, changes it and writes it; it must read again in each call
-    :param attempts: the most calls
-    :param delay: seconds before the second call, plus up to 50% jitter
-    :param factor: by which the delay grows with each further call
+    :param fn: a function that reads the object, changes it and writes it. It must read the object again in each call
+    :param attempts: the maximum number of calls to `fn`
+    :param delay: the seconds to wait before the second call; up to 50% jitter is added
+    :param factor: the factor by which the delay grows with each further call
     :param clock: measures the delays; real time by default
-    :raises ConflictError: or ``ApiException``, the conflict of the last attempt
+    :raises ConflictError: the last attempt also had a conflict. If `fn` raised an ``ApiException`` for it, that
+        exception is raised instead
     :raises ValueError: `attempts` is below 1, or `delay` or `factor` is negative
     """
     if attempts < 1:
@@ -80,21 +81,24 @@ async def _retry_async(first: Awaitable[T], fn: Callable[[], Any], delays: Itera
 
 
 def _delay_after(error: Exception, delays: Iterator[float]) -> float:
-    """Return the seconds until the next attempt. Raises `error` if it is no conflict, or if no attempt is left."""
+    """Return the seconds until the next attempt. Raises `error` if it is not a conflict, or if no attempt is left."""
     if not _is_conflict(error) or (seconds := next(delays, None)) is None:
         raise error
     return seconds
 
 
 def _is_conflict(error: Any) -> bool:
-    """Like apimachinery's ``errors.IsConflict``. The official client is optional, so its classes are not imported."""
+    """Return whether `error` is a conflict, like apimachinery's ``errors.IsConflict``.
+
+    The official client is an optional dependency, so its ``ApiException`` is recognized by name instead of imported.
+    """
     if isinstance(error, ConflictError):
         return True
     if not any(cls.__name__ == "ApiException" for cls in type(error).__mro__) or error.status != 409:
         return False
     try:
         return bool(json.loads(error.body)["reason"] != "AlreadyExists")
-    except (KeyError, TypeError, ValueError):  # without a reason, the status code decides
+    except (KeyError, TypeError, ValueError):  # if the body gives no reason, any 409 counts as a conflict
         return True
 
 
@@ -106,6 +110,6 @@ def _sleep(seconds: float, clock: Clock) -> None:
 
 
 async def _sleep_async(seconds: float, clock: Clock) -> None:
-    import asyncio  # here, because most users never need asyncio, which is slow to import
+    import asyncio  # imported late, because most users never need asyncio, which is slow to import
 
     await clock.wait_async(asyncio.Event(), seconds)

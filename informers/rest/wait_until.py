@@ -20,10 +20,10 @@ _WATCH_SECONDS = 300.0
 
 
 class ObjectWait:
-    """One call of `Resource.wait_until`.
+    """The state of one call to `Resource.wait_until`.
 
-    `read` and `open_watch` are `Resource.list` and `Resource.watch`, limited to the one object by its name.
-    `remaining` is `Backend.remaining`.
+    `read` and `open_watch` are `Resource.list` and `Resource.watch`, with a field selector for the object's name
+    already bound. `remaining` is `Backend.remaining`.
     """
 
     def __init__(
@@ -53,7 +53,7 @@ class ObjectWait:
         retries = 0
         while True:
             try:
-                # Each watch starts from a new read, because the server may have been restored to an older version.
+                # List again before each watch, because the server may have been restored to an older resourceVersion.
                 while (version := self._read_state()) is not None:
                     retries = 0
                     if self._follow(version):
@@ -71,7 +71,7 @@ class ObjectWait:
                 retries += 1
 
     def _read_state(self) -> str | None:
-        """Read the current state. Return None if the predicate is true for it, else its resourceVersion."""
+        """Read the object. Return None if the predicate holds, and otherwise the resourceVersion to watch from."""
         found = self._read(timeout=self._left())
         self._state = next((obj for obj in found.items if obj.key == self._key), None)
         return None if self._predicate(self._state) else found.resource_version

@@ -1,7 +1,7 @@
 """`HttpWatchStream`: the events of a watch over HTTP.
 
-`Lines` splits the received bytes into lines and does no I/O. `HttpWatchStream` reads all that has arrived at
-once, because a batch of events costs much less than each event alone.
+`Lines` splits the received bytes into lines and does no I/O. `HttpWatchStream` reads all available data at once,
+because handling events in a batch is much cheaper than handling them one by one.
 """
 
 from __future__ import annotations
@@ -22,11 +22,14 @@ from workqueue.fork import after_fork
 _log = logging.getLogger(__name__)
 _SMALLEST_READ, _LARGEST_READ = 64 << 10, 512 << 10
 _LONGEST_LINE = 32 << 20  # about ten times the largest object that a server accepts
-_GRACE = 30.0  # seconds past its timeoutSeconds after which a watch is considered dead
+_GRACE = 30.0  # a watch that is still open this many seconds after its timeoutSeconds is considered dead
 
 
 class Lines:
-    """Splits bytes into lines. Raises ValueError for a line that is longer than any event, since it may never end."""
+    """Splits bytes into lines.
+
+    Raises ValueError if a line grows longer than any valid event, because such a line might never end.
+    """
 
     def __init__(self) -> None:
         self._parts: list[bytes] = []
@@ -37,7 +40,7 @@ class Lines:
         lines: list[bytes] = []
         for data in pieces:
             if not self._parts and 0 < data.find(b"\n") == len(data) - 1:
-                lines.append(data)  # API servers send each line as one chunk
+                lines.append(data)  # the common case, because API servers send each line as one HTTP chunk
             else:
                 lines += self._split(data)
         return lines
@@ -47,7 +50,7 @@ class Lines:
         self._parts.append(first)
         self._size += len(first)
         if self._size > _LONGEST_LINE:
-            self._parts.clear()  # the traceback of the error would keep it alive
+            self._parts.clear()  # otherwise the traceback of the error would keep the huge line in memory
             raise ValueError(f"a line is longer than {_LONGEST_LINE} bytes")
         if not newline:
             return []
@@ -67,13 +70,16 @@ class HttpWatchStream(WatchStream):
     """The events of one watch, in order. Ends when the server ends the watch, or when it is closed.
 
     Only one thread may iterate. `close` may be called from any thread, more than once, and ends a blocked read at once.
-    Raises ApiError for an ERROR event, TransportError if the connection is lost or the server is 30 s late to end the
-    watch after `seconds`, and MalformedResponseError if the response violates HTTP (events received together with the
-    invalid part are lost).
 
-    An invalid event is logged, counted in `unreadable`, described in `last_unreadable` and skipped; `unreadable_keys`
-    has the keys that could be read. An invalid DELETED event raises MalformedResponseError instead, because only a new
-    list can show which object is gone.
+    Reading raises these errors:
+
+    - ApiError for an ERROR event.
+    - TransportError if the connection is lost, or if the watch is still open 30 s after `seconds` have passed.
+    - MalformedResponseError if the response violates HTTP. Events that arrived together with the invalid part are lost.
+
+    An invalid event is logged and skipped. `unreadable` counts these events, `last_unreadable` describes the latest,
+    and `unreadable_keys` collects the keys of their objects where the key could be read. An invalid DELETED event
+    raises MalformedResponseError instead, because only a new list can show which object is gone.
     """
 
     def __init__(
@@ -127,9 +133,10 @@ class HttpWatchStream(WatchStream):
         raise StopIteration
 
     def read_batch(self) -> list[WatchEvent]:
-        """Wait for the first event and return all that have arrived, in order. Returns an empty list at the end.
+        """Wait for an event, and return all events that have arrived, in order. Return [] at the end of the stream.
 
-        Raises the same errors as iteration, after the events before them were returned.
+        Raises the same errors as iteration. If valid events precede an error, they are returned first, and the next
+        call raises the error.
         """
         if self._raised is not None:
             raise self._raised
@@ -175,7 +182,7 @@ class HttpWatchStream(WatchStream):
         return event
 
     def _fill(self) -> None:
-        """Read what has arrived, or wait for it. Close the stream at its end."""
+        """Read the data that has arrived, or wait for data. Close the stream when the response ends."""
         with self._lock:
             if self._closed:
                 return
@@ -197,7 +204,8 @@ class HttpWatchStream(WatchStream):
                     self._release()
 
     def _read_piece(self) -> bool:
-        # Large batches are faster, but a hundred watches that start together should not each need the memory for one.
+        # Large reads are faster, but a hundred watches that start together should not each allocate a large buffer. So
+        # the read size starts small, and grows with the amount of data that this watch has received.
         size = min(_SMALLEST_READ + self._response.received_bytes // 32, _LARGEST_READ)
         try:
             pieces = self._response.read(size) if self._gunzip is None else self._decompress(self._gunzip, size)
@@ -207,7 +215,7 @@ class HttpWatchStream(WatchStream):
         return bool(pieces)
 
     def _decompress(self, gunzip: Gunzip, size: int) -> list[bytes]:
-        """Like `Response.read`, for a compressed body."""
+        """Read and decompress the next part of a gzip body. Return the same form of result as `Response.read`."""
         while not (data := gunzip.read(size)):
             if not (pieces := self._response.read(size)):
                 return []

@@ -7,6 +7,9 @@ checked = Checker(brief_repr)
 
 
 def expect(valid: object, argument: str, expected: str, value: object) -> None:
-    """Raise TypeError unless `valid` is true. For what no annotation describes, such as the result of a callback."""
+    """Raise TypeError unless `valid` is true.
+
+    Use this for checks that a type annotation cannot express, such as a check of the value that a callback returned.
+    """
     if not valid:
         raise TypeError(f"{argument}: expected {expected}, got {brief_repr(value)}")

@@ -1,22 +1,25 @@
-"""Turns the failed import of an optional dependency into one line that says what to install."""
+"""Turns the failed import of an optional dependency into a one-line error that says what to install."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 _OWN_PACKAGES = ("workqueue", "informers", "leaderelection", "qrm", "pysedna")
-_FOR_USERS = {"lightkube": "models", "kubernetes": "kubernetes"}  # packages that the code of users imports
+# Packages that users import in their own code, each with the extra that installs it.
+_FOR_USERS = {"lightkube": "models", "kubernetes": "kubernetes"}
 
 
 class MissingExtraError(ModuleNotFoundError):
-    """A feature needs an extra that is not installed. The message has the command that installs it."""
+    """A feature needs an extra that is not installed. The message includes the command that installs the extra."""
 
 
 @contextmanager
 def needs_extra(extra: str, feature: str) -> Iterator[None]:
-    """Guard the imports of a feature. Of nested guards the outermost is reported: its extra includes the others.
+    """Turn a failed import inside the `with` block into a `MissingExtraError` that names the extra to install.
+
+    If such blocks are nested, the error names the extra of the outermost block, because that extra includes the others.
 
     :param extra: the name of the extra in `setup.cfg`, such as "webhook"
-    :param feature: the subject of the message, such as "a webhook"
+    :param feature: how the error message names the feature, such as "a webhook"
     :raises MissingExtraError: the block imports a package that is not installed
     """
     try:
@@ -29,7 +32,7 @@ def needs_extra(extra: str, feature: str) -> Iterator[None]:
 
 
 def add_install_hint(error: Exception) -> None:
-    """Add a note to `error` if it is the failed import of a package that one of our extras installs for users."""
+    """Add an installation hint to `error` if it is a failed import of a package that one of our extras provides."""
     if type(error) is ModuleNotFoundError and (extra := _FOR_USERS.get((error.name or "").partition(".")[0])):
         error.add_note(f"It comes with the extra {extra}: {_advice(extra)}")
 

@@ -1,8 +1,8 @@
 """Files that other users of the machine can neither read nor replace: state, keys and kubeconfigs.
 
-The rule is that of OpenSSH's `StrictModes`: a file is only as safe as the directories and links that lead to it. Once
-they are checked, no other user can change them, so the path may be opened later, or by another program. Windows has
-access control lists instead of modes, and nothing is checked there.
+As with OpenSSH's `StrictModes`, a file counts as safe only if every directory and symbolic link on its path is safe
+too. If they all pass the check, no other user can change them, so the path can safely be opened later or by another
+program. Nothing is checked on Windows, which has access control lists instead of file modes.
 """
 
 from __future__ import annotations
@@ -18,12 +18,12 @@ _MAX_LINKS = 40  # as in Linux
 
 
 def trusted_path(path: str | Path) -> Path:
-    """Resolve a path that only this user and root can change.
+    """Resolve a path, and check that only the current user and root can change it.
 
-    The path need not exist. In a directory such as /tmp, another user may then create it: check again after creating
-    it.
+    The path need not exist. However, in a shared directory such as /tmp, another user could create a missing path after
+    the check. So call this function again after you have created the path.
 
-    :raises PermissionError: the file, or a directory or link on the way, belongs to or is writable by another user
+    :raises PermissionError: another user owns or can write to the file, or to a directory or link on its path
     """
     root, *remaining = Path(path).absolute().parts
     resolved, links = Path(root), 0
@@ -48,16 +48,20 @@ def _check(path: Path, status: os.stat_result, *, is_parent: bool) -> None:
     if sys.platform == "win32":
         return
     user = os.geteuid()
-    if status.st_uid not in (user, 0, os.stat("/").st_uid):  # in a user namespace, root appears under another number
+    # In a user namespace, the host's root has a uid other than 0. So the owner of "/" is trusted too.
+    if status.st_uid not in (user, 0, os.stat("/").st_uid):
         raise PermissionError(errno.EACCES, f"{path} belongs to user {status.st_uid}, and not to {user}")
     if stat.S_ISLNK(status.st_mode) or (is_parent and status.st_mode & stat.S_ISVTX):
-        return  # in a sticky directory, others cannot replace our entries
+        return  # the mode of a link is irrelevant, and in a sticky directory other users cannot replace our entries
     if status.st_mode & stat.S_IWOTH or (status.st_mode & stat.S_IWGRP and not _is_private_group(status.st_gid)):
         raise PermissionError(errno.EACCES, f"other users can write to {path}: chmod go-w it, or use another path")
 
 
 def _is_private_group(group: int) -> bool:
-    """Whether this is root's group, or the one named after this user. Systems with such groups use the umask 002."""
+    """Return whether `group` is root's group or the group that is named after the current user.
+
+    Systems that give each user a private group use the umask 002, so files there are group-writable by default.
+    """
     if sys.platform == "win32":
         return False
     import grp
@@ -65,14 +69,14 @@ def _is_private_group(group: int) -> bool:
 
     try:
         return group == 0 or grp.getgrgid(group).gr_name == pwd.getpwuid(os.geteuid()).pw_name
-    except KeyError:  # users of containers often have no name
+    except KeyError:  # in a container, the uid or gid often has no entry in /etc/passwd or /etc/group
         return group == os.getegid()
 
 
 def make_trusted_directory(path: str | Path) -> Path:
     """Create a directory and its parents with mode 0700, unless they exist. Return its resolved path.
 
-    :raises OSError: it cannot be created, or is not a `trusted_path`
+    :raises OSError: the directory cannot be created, or fails the checks of `trusted_path`
     """
     directory = trusted_path(path)
     for part in [*reversed(directory.parents), directory]:
@@ -83,7 +87,7 @@ def make_trusted_directory(path: str | Path) -> Path:
 def write_private(path: str | Path, content: str) -> Path:
     """Create or replace a file atomically, with mode 0600. Return its resolved path.
 
-    :raises OSError: it cannot be written, or is not a `trusted_path`
+    :raises OSError: the file cannot be written, or fails the checks of `trusted_path`
     """
     target = trusted_path(path)
     if target.exists() and not target.is_file():

@@ -1,8 +1,8 @@
-"""OpenTelemetry spans for requests, and the check whether the program traces at all.
+"""Creates OpenTelemetry spans for requests, if the program has configured tracing.
 
-OpenTelemetry is optional and is never imported first here: a program that has configured a tracer provider has already
-imported it. Attributes follow the semantic conventions for HTTP clients. They never contain a header, a body, a query
-or the text of an error, any of which may hold a secret.
+OpenTelemetry is optional. This module uses it only if the program has already imported it, which is always the case if
+the program has configured a tracer provider. Span attributes follow the semantic conventions for HTTP clients. They
+never contain a header, a body, a query or the text of an error, any of which may hold a secret.
 """
 
 from __future__ import annotations
@@ -18,7 +18,8 @@ if TYPE_CHECKING:
 
 _RESOURCE_PATH = re.compile(
     r"(?P<group>/api/[^/]+|/apis/[^/]+/[^/]+)"
-    r"(?P<namespace>/namespaces/[^/]+(?=/(?!status$|finalize$)))?"  # those two are subresources of a Namespace
+    # In /namespaces/NAME/status and /namespaces/NAME/finalize, the Namespace is the resource and not the scope.
+    r"(?P<namespace>/namespaces/[^/]+(?=/(?!status$|finalize$)))?"
     r"(?P<resource>/[^/]+)(?P<name>/[^/]+)?(?P<subresource>/[^/]+)?(?P<rest>/.*)?"
 )
 
@@ -37,7 +38,7 @@ def _tracer_of(provider: TracerProvider) -> Tracer | None:
 
 
 def current_ids() -> dict[str, str]:
-    """Return `trace_id` and `span_id` of the current span for a log record. Empty unless the span is sampled."""
+    """Return the `trace_id` and `span_id` of the current span for a log record, or {} if the span is not sampled."""
     if configured_tracer() is None:
         return {}
     from opentelemetry.trace import get_current_span
@@ -47,7 +48,7 @@ def current_ids() -> dict[str, str]:
 
 
 def url_template(path: str) -> str | None:
-    """Return the path of a resource with placeholders for the namespace and the name. None for other paths."""
+    """Return a resource path with placeholders for the namespace and the name, or None for any other path."""
     if (match := _RESOURCE_PATH.fullmatch(path)) is None:
         return None
     placeholders = {"namespace": "/namespaces/{namespace}", "name": "/{name}", "rest": "/{path}"}
@@ -57,7 +58,8 @@ def url_template(path: str) -> str | None:
 def start_request_span(method: str, server: str, path: str, attempt: int) -> RequestSpan | None:
     """Start the span of one attempt of a request, as a child of the current span. `attempt` counts from 1.
 
-    Returns None outside a span, so that the watches of caches and the renewals of a Lease do not start traces.
+    Returns None if there is no current span. This keeps background requests, such as the watches of caches and the
+    renewals of a Lease, from starting traces of their own.
     """
     if (tracer := configured_tracer()) is None:
         return None
@@ -91,7 +93,7 @@ class RequestSpan:
         inject(self.headers, set_span_in_context(self._span))
 
     def end(self, status: int | None, error: Exception | None) -> None:
-        """End the span. `status` is that of the response, or None if there was none."""
+        """End the span. `status` is the HTTP status code of the response, or None if there was no response."""
         from opentelemetry.trace import StatusCode
 
         if status is not None:

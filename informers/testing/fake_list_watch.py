@@ -1,8 +1,9 @@
-"""`FakeListWatch`: a list and watch source in memory, which can simulate the faults of a real one.
+"""`FakeListWatch`: an in-memory source for list and watch, which can simulate the faults of a real API server.
 
-For tests of informers and of code built on them. It keeps every version since the last compaction. It pages lists,
-resumes watches and streams initial lists. It can lose its history, drop or stall watches, fail requests at any time, or
-simulate a `Fault`. It uses no threads and no sockets; watches time out on the given clock.
+Use it to test informers and code that is built on them. The source keeps every version since the last compaction. It
+pages lists, resumes watches and streams initial lists. A test can make it lose its history, drop or stall watches, fail
+requests at any time, or simulate a `Fault`. It uses no threads and no sockets, and it measures the timeouts of watches
+with the given clock.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ Items = Sequence[Revision]
 class _Faults:
     compacted: int = 0
     stalled: bool = False
-    lagging_at: int | None = None  # the version at which the server for new requests is stuck
+    lagging_at: int | None = None  # with Fault.REORDER: the version at which the server answering new requests is stuck
     empty: int = 0
     errors: dict[str, deque[Exception]] = field(default_factory=lambda: {"list": deque(), "watch": deque()})
 
@@ -49,19 +50,21 @@ class Fault(Enum):
     GONE = "410"
     """Open watches, and the next request for a watch, fail with 410: the version is too old."""
     CUT = "cut"
-    """Open watches lose their connection, and all events that were not delivered yet."""
+    """Open watches lose their connection. Events that were not delivered yet are lost."""
     HALF_OPEN = "half-open"
     """Open watches deliver nothing and do not end: the server is gone, but the connection was not closed."""
     SLOW = "slow"
-    """Open watches deliver one event per second (of the clock)."""
+    """Open watches deliver one event per second, as measured by the source's clock."""
     POISON = "poison event"
     """Open watches receive an event that cannot be decoded."""
     DUPLICATE = "duplicate"
     """Open watches deliver every event twice from now on."""
     REORDER = "reorder of connections"
-    """New requests are answered by a server whose data is no longer updated. Its lists may be older than the
-    requested version, it rejects watches from versions that it does not have, and it delivers newer events only after
-    `recover`. A list without a version still returns the latest state.
+    """New requests are answered by a lagging server, whose data is no longer updated.
+
+    That server may return lists that are older than the requested version. It rejects watches from versions that it
+    does not have, and it delivers newer events only after `recover`. A list without a resourceVersion still returns the
+    latest state.
     """
     EMPTY = "empty 200"
     """The next request succeeds with an empty response: a watch that ends immediately, or a list without a body."""
@@ -70,8 +73,8 @@ class Fault(Enum):
 class FakeListWatch(ListWatch):
     """A source for a reflector, with objects in memory, like client-go's ``FakeControllerSource``. Thread-safe.
 
-    Writes set resourceVersion, and a uid if there is none, and return the stored object. The version increases by one
-    with every write to any object.
+    Each write sets the resourceVersion, assigns a uid if the object has none, and returns the stored object. The
+    resourceVersion increases by one with every write to any object.
 
     >>> source = FakeListWatch([{"metadata": {"name": "a"}}])
     >>> with source.watch(resource_version=source.resource_version) as watch:
@@ -81,7 +84,7 @@ class FakeListWatch(ListWatch):
 
     :param objects: the initial content, as plain mappings or objects
     :param watch_list: False rejects streamed lists, as old servers do
-    :param description: names the source in messages
+    :param description: the name of the source in log and error messages
     :param clock: measures the timeouts of watches
     """
 
@@ -113,7 +116,7 @@ class FakeListWatch(ListWatch):
         """Create an object.
 
         :param obj: a manifest; only ``metadata.name`` is required
-        :raises ValueError: the key exists
+        :raises ValueError: an object with this key already exists
         """
         return self._write("ADDED", obj)
 
@@ -126,7 +129,7 @@ class FakeListWatch(ListWatch):
         return self._write("MODIFIED", obj)
 
     def delete(self, key: ObjectKey | str) -> Object:
-        """Delete an object and return its final state (only its key, if it was poisoned).
+        """Delete an object and return its final state. For a poisoned object, only the metadata is returned.
 
         :param key: an `ObjectKey`, ``"namespace/name"`` or ``"name"``
         :raises NotFoundError: there is no such object
@@ -136,9 +139,10 @@ class FakeListWatch(ListWatch):
             return self._record("DELETED", last.key, last.data)
 
     def poison(self, key: ObjectKey | str) -> None:
-        """Give an object a new version that cannot be decoded. Lists contain only its key, and watches skip the event.
+        """Give an object a new version that clients cannot decode.
 
-        The next `modify` or `delete` ends this.
+        Lists then report only the object's key, as unreadable, and watches skip the event. The object stays poisoned
+        until the next `modify` or `delete`.
 
         :param key: an `ObjectKey`, ``"namespace/name"`` or ``"name"``
         """
@@ -150,7 +154,7 @@ class FakeListWatch(ListWatch):
     # ---- faults
 
     def compact(self) -> None:
-        """Remove the history: watches from older versions, and lists that are not finished, fail with 410."""
+        """Remove the history. Watches from older versions, and paged lists in progress, then fail with 410."""
         with self._condition:
             self._faults.compacted = self._version
             self._log.compact()
@@ -162,7 +166,7 @@ class FakeListWatch(ListWatch):
     def drop_watches(self, error: Exception | None = None) -> None:
         """End all open watches.
 
-        :param error: what their readers get; None ends them normally
+        :param error: the exception that the watches raise to their readers; None ends the watches normally
         """
         with self._condition:
             for stream in self._streams:
@@ -175,7 +179,7 @@ class FakeListWatch(ListWatch):
             self._faults.stalled = True
 
     def resume(self) -> None:
-        """End a stall."""
+        """Let the watches deliver events again after `stall`."""
         with self._condition:
             self._faults.stalled = False
             self._condition.notify_all()
@@ -184,7 +188,7 @@ class FakeListWatch(ListWatch):
         """Make the next requests fail.
 
         :param verb: "list" or "watch"
-        :param error: what they raise
+        :param error: the exception that the requests raise
         :param times: how many requests fail
         """
         with self._condition:
@@ -193,7 +197,7 @@ class FakeListWatch(ListWatch):
     def inject(self, fault: Fault) -> None:
         """Simulate a fault.
 
-        :param fault: see `Fault` for what it affects and how long it lasts
+        :param fault: the fault; `Fault` describes what each fault affects and how long it lasts
         """
         with self._condition:
             match fault:
@@ -208,7 +212,7 @@ class FakeListWatch(ListWatch):
             self._condition.notify_all()
 
     def recover(self) -> None:
-        """End all active faults and cancel planned ones. Half-open watches stay open, and lost events stay lost."""
+        """End all active faults and cancel pending failures. Half-open watches stay open, and lost events stay lost."""
         with self._condition:
             self._faults.stalled, self._faults.lagging_at, self._faults.empty = False, None, 0
             for errors in self._faults.errors.values():
@@ -220,7 +224,7 @@ class FakeListWatch(ListWatch):
     # ---- reading
 
     def objects(self) -> dict[ObjectKey, Object]:
-        """Return the current objects, without poisoned ones."""
+        """Return the current objects, except poisoned objects (see `poison`)."""
         with self._condition:
             found = ((stored.key, stored.decode()) for stored in self._log.current.values())
             return {key: obj for key, obj in found if obj is not None}
@@ -305,7 +309,10 @@ class FakeListWatch(ListWatch):
             raise self._faults.errors[verb].popleft()
 
     def _answered_at(self, version: str | None, *, list_: bool) -> int:
-        """Return the version of the server that answers. Only requests without a version always get the latest."""
+        """Return the version of the server that answers a request for `version`.
+
+        That server may lag behind (`Fault.REORDER`), but a request without a version always gets the latest version.
+        """
         lagging = self._faults.lagging_at
         if lagging is None or not version or lagging < self._faults.compacted:
             lagging, list_ = self._version, False
@@ -323,7 +330,7 @@ class FakeListWatch(ListWatch):
         return snapshot
 
     def _fill(self, stream: FakeWatch, version: str, initial: bool, at: int) -> None:
-        """Queue the first events of a new watch, from a server at version `at`."""
+        """Queue the first events of a new watch, as a server whose data is at version `at` would send them."""
         seen = at
         if initial or version in ("", "0"):
             for stored in self._log.objects_at(at):
@@ -366,7 +373,7 @@ class FakeListWatch(ListWatch):
         return found
 
     def _record(self, type_: WriteType, key: ObjectKey, data: Mapping[str, Any], *, poisoned: bool = False) -> Object:
-        """Store a new version, or the final one of a deleted object, and tell the open watches."""
+        """Store a new version of an object, or its final state if it is deleted, and notify the open watches."""
         self._version += 1
         version = "" if poisoned else str(self._version)
         final = Object.from_dict({**data, "metadata": {**data["metadata"], "resourceVersion": version}})

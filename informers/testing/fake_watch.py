@@ -18,9 +18,10 @@ _SLOW = 1.0
 
 
 class FakeWatch(WatchStream):
-    """One open watch. The source holds `condition` when it calls the other methods.
+    """One open watch of a `FakeListWatch`.
 
-    `stalled` returns whether events are currently held back. `on_end` is called when the watch has ended.
+    The source must hold `condition` when it calls the methods in the section "for the source". `stalled` returns
+    whether events are currently held back. `on_end` is called when the watch has ended.
     """
 
     def __init__(
@@ -78,7 +79,7 @@ class FakeWatch(WatchStream):
             self.unreadable_keys.add(key)
 
     def hold(self) -> None:
-        """Hold back all further writes: the server is no longer updated."""
+        """Hold back all further writes until `catch_up`, to simulate a server whose data is no longer updated."""
         self._held = deque()
 
     def catch_up(self) -> None:
@@ -89,21 +90,21 @@ class FakeWatch(WatchStream):
             self.push_write(write)
 
     def compacted(self) -> None:
-        """Handle a compaction: a watch with undelivered events expires; one that is up to date continues."""
+        """Handle a compaction: expire the watch if it has undelivered events. An up-to-date watch continues."""
         if self._events or self._held:
             self.expire()
 
     def expire(self) -> None:
-        """End immediately with 410."""
+        """End the watch immediately with a 410 error."""
         self.cut(ExpiredError("too old resource version"))
 
     def cut(self, error: Exception) -> None:
-        """End immediately with an error. Queued events are lost."""
+        """End the watch immediately with an error. Queued events are lost."""
         self._events.clear()
         self._ended, self._error = True, error
 
     def end(self, error: Exception | None) -> None:
-        """End after the queued events. Further calls have no effect."""
+        """End the watch after the queued events have been read. Further calls have no effect."""
         if not self._ended:
             self._ended = True
             self._error = error
@@ -131,8 +132,9 @@ class FakeWatch(WatchStream):
                 self._clock.wait(self._condition, wait)
 
     def read_batch(self) -> list[WatchEvent]:
-        """Wait for the first event and return all that are queued. Returns an empty list at the end. Raises like
-        iteration.
+        """Wait for an event, and return all queued events. Return an empty list if the watch has ended.
+
+        Raises the same errors as iterating over the watch.
         """
         with self._condition:
             first = next(self, None)
@@ -144,7 +146,7 @@ class FakeWatch(WatchStream):
             return batch
 
     def _pause(self) -> float | None:
-        """Return how long to delay the next event, or None."""
+        """Return the number of seconds to delay the next event, or None if it can be delivered now."""
         if not self.slow:
             return None
         now = self._clock.now()

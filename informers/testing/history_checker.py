@@ -1,7 +1,8 @@
 """`HistoryChecker`: checks that an informer delivers a valid sequence of events, and that its cache matches the server.
 
-A `HistoryChecker` is a handler. It knows from the previous events which ones may follow for each object, whatever the
-server and the network do. So it needs no list of expected events, and works in any test with faults.
+A `HistoryChecker` is an event handler. From the earlier events of an object, it derives which events may validly
+follow, regardless of how the server and the network behave. So the checker needs no list of expected events, and can be
+used in any test that injects faults.
 """
 
 from __future__ import annotations
@@ -24,14 +25,18 @@ _POLL_INTERVAL = 0.05
 class HistoryChecker:
     """A handler (``on_event=HistoryChecker()``) that detects impossible sequences of events. Thread-safe.
 
-    For each uid it expects an add, then updates whose old object is the previous new one and whose versions increase (a
-    resync repeats the same object), then a delete, and nothing after an observed delete. There may be only one object
-    per key at a time. A delete with an unknown final state (collected in `unknown_deletes`) has the last known state;
-    such an object may still exist and come back, for example if its kind was missing for a while. Errors are collected
-    in `wrong`; no call raises.
+    For each uid, the checker expects an add, then any number of updates, then a delete. In each update, the old object
+    must be the object that was delivered last, and the version must increase, except that a resync repeats the same
+    object. No event may follow a delete that was observed on the watch. Only one object per key may exist at a time.
 
-    :param filtered: the handler has a filter, or the informer a selector, so objects may disappear and reappear
-    :param restored: the server may return to an earlier state (an etcd backup), so versions may decrease
+    A delete whose final state is unknown carries the last known state, which is collected in `unknown_deletes`. Such an
+    object may still exist and may be added again, for example if its kind was not served for a while.
+
+    The handler never raises. It collects the violations in the list `wrong`.
+
+    :param filtered: set this if the handler has a filter or the informer has a selector, so that objects may disappear
+        and reappear
+    :param restored: set this if the server may be restored from an etcd backup, so that versions may decrease
     """
 
     def __init__(self, *, filtered: bool = False, restored: bool = False) -> None:
@@ -62,12 +67,12 @@ class HistoryChecker:
 
     @property
     def shown(self) -> dict[ObjectKey, Object]:
-        """The objects that were delivered and not deleted; a copy."""
+        """A new dict of the objects that were delivered and have not been deleted."""
         with self._condition:
             return dict(self._shown)
 
     def check(self) -> None:
-        """Raise AssertionError if there were any errors."""
+        """Raise AssertionError if the checker has found any violations."""
         with self._condition:
             assert not self.wrong, "\n".join(self.wrong)
 
@@ -76,7 +81,8 @@ class HistoryChecker:
 
         :param objects: returns the expected objects; called repeatedly while the checker is locked
         :param timeout: seconds of real time
-        :raises AssertionError: they still differ; the message says how. This is not added to `wrong`.
+        :raises AssertionError: the objects still differ after the timeout. The message lists the differences, which are
+            not added to `wrong`.
         """
         clock = MonotonicClock()
         deadline = clock.now() + timeout
@@ -142,13 +148,13 @@ class HistoryChecker:
 def assert_cache_matches(informer: SharedInformer, source: ListWatch, timeout: float = 10.0) -> None:
     """Wait until an informer's cache equals a new list from its source, by key, uid and version.
 
-    Meant for tests, and for a single check of a running program; not for continuous monitoring.
+    This function is meant for tests and for a one-off check of a running program, not for continuous monitoring.
 
     :param informer: a running informer
-    :param source: its source, or an equal `Resource.list_watch`. It is listed in pages, at the latest version, and must
-        not change meanwhile.
+    :param source: the informer's source, or a `Resource.list_watch` with the same scope. The source is listed in pages
+        at the latest version, and its objects must not change during the call.
     :param timeout: seconds of real time
-    :raises AssertionError: they still differ; the message says how
+    :raises AssertionError: the cache and the source still differ after the timeout; the message lists the differences
     """
     clock = MonotonicClock()
     deadline = clock.now() + timeout
@@ -172,17 +178,17 @@ def _all(source: ListWatch, timeout: float) -> Iterable[Object]:
             return
 
 
-def _differences(held: Mapping[ObjectKey, Object], wanted: Iterable[Object]) -> list[str]:
-    """Return the differences, at most ten."""
-    there = {obj.key: obj for obj in wanted}
+def _differences(held: Mapping[ObjectKey, Object], expected: Iterable[Object]) -> list[str]:
+    """Describe how `held` differs from the expected objects. At most ten differences are listed."""
+    there = {obj.key: obj for obj in expected}
     found = [f"{_at(obj)} is missing" for key, obj in there.items() if key not in held]
     found += [f"{_at(obj)} is unexpected" for key, obj in held.items() if key not in there]
     found += [f"{_at(held[key])} should be {_at(obj)}" for key, obj in there.items() if not _agrees(held.get(key), obj)]
     return found if len(found) <= 10 else [*found[:10], f"and {len(found) - 10} more"]
 
 
-def _agrees(held: Object | None, wanted: Object) -> bool:
-    return held is None or _same(held, wanted)
+def _agrees(held: Object | None, expected: Object) -> bool:
+    return held is None or _same(held, expected)
 
 
 def _same(obj: Object, other: Object) -> bool:

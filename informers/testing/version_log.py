@@ -10,7 +10,7 @@ WriteType = Literal["ADDED", "MODIFIED", "DELETED"]
 
 
 class Revision(NamedTuple):
-    """An object as one write left it. A deletion has the last state of the object."""
+    """The state of an object after one write. For a deletion, `data` is the last state of the object."""
 
     type: WriteType
     key: ObjectKey
@@ -18,12 +18,15 @@ class Revision(NamedTuple):
     version: int
 
     def decode(self) -> Object | None:
-        """Return the object as a client decodes it, or None if it is poisoned: then it has no resourceVersion."""
+        """Return the object as a client would decode it, or None if it is poisoned (see `FakeListWatch.poison`).
+
+        A poisoned revision is recognized by its empty resourceVersion.
+        """
         return Object.from_dict(self.data) if self.data["metadata"].get("resourceVersion") else None
 
 
 class VersionLog:
-    """Knows the objects at every version since the last compaction. Not thread-safe."""
+    """A log of writes that can reconstruct the objects at every version since the last compaction. Not thread-safe."""
 
     def __init__(self) -> None:
         self.current: dict[ObjectKey, Revision] = {}
@@ -31,7 +34,7 @@ class VersionLog:
         self._writes: list[Revision] = []
 
     def append(self, write: Revision) -> None:
-        """Add a write, whose version is higher than all before."""
+        """Add a write. Its version must be higher than the versions of all earlier writes."""
         self._writes.append(write)
         _apply(write, self.current)
 

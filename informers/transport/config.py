@@ -1,7 +1,8 @@
 """`Endpoint`, and two sources of the client configuration: a pod's service account, and a URL.
 
-The others are in `kubeconfig.py` and `official.py`. An `EndpointSource` can be loaded again to pick up new credentials,
-certificates and addresses; `credentials.py` decides when. Certificates are read into memory (`tls.py`).
+The other sources are in `kubeconfig.py` and `official.py`. An `EndpointSource` can be loaded again to pick up new
+credentials, certificates and addresses. `credentials.py` decides when to reload. Certificates are read into memory
+(see `tls.py`).
 """
 
 from __future__ import annotations
@@ -34,14 +35,17 @@ class Endpoint:
     pool: Pool = field(repr=False)
     headers: Callable[[], Mapping[str, str]] = field(repr=False)
     expires: float | None = None
-    """When to load the configuration again, on time.monotonic. None: the configuration cannot change."""
+    """The `time.monotonic` time at which to reload the configuration. None means that it cannot change."""
     settings: Server | None = None
     """The settings that `pool` was created from."""
     impersonation: Impersonation | None = None
     namespace: str = ""
 
     def differs_from(self, other: Endpoint) -> bool:
-        """Whether a request that failed at `other` because of its address or credentials may succeed here."""
+        """Return whether this endpoint has different connection settings or credentials than `other`.
+
+        If it does, a request that failed at `other` because of the address or the credentials may succeed here.
+        """
         return self.pool is not other.pool or self.headers() != other.headers()
 
 
@@ -49,15 +53,16 @@ class EndpointSource(Protocol):
     """Loads an `Endpoint`, any number of times. Called by one thread at a time."""
 
     def load(self, previous: Endpoint | None = None, failure: InformersError | None = None) -> Endpoint:
-        """Read the configuration. May block (on files, or on a plugin for at most 60 s). Raises ConfigError.
+        """Read the configuration and return its endpoint. Raises ConfigError if that fails.
 
-        The connection pool of `previous` is reused unless a connection setting has changed. `failure` is the error of a
-        request to `previous`, if that is why the configuration is loaded again.
+        This method may block while it reads files, or for at most 60 s while a credential plugin runs. The connection
+        pool of `previous` is reused unless a connection setting has changed. If the reload was caused by a failed
+        request to `previous`, `failure` is the error of that request.
         """
 
 
 class InClusterSource:
-    """The service account files and environment variables of a pod."""
+    """Loads the configuration from the service account files and environment variables of a pod."""
 
     def load(self, previous: Endpoint | None = None, failure: InformersError | None = None) -> Endpoint:
         """See `EndpointSource.load`."""
@@ -75,7 +80,7 @@ class InClusterSource:
 
 
 def _pod_namespace() -> str:
-    """Return the namespace of this pod from where client-go looks for it, or "" if it is unknown."""
+    """Return the namespace of this pod, or "" if it is unknown. The lookup is the same as in client-go."""
     try:
         return os.environ.get("POD_NAMESPACE") or (SERVICE_ACCOUNT / "namespace").read_text("utf-8").strip()
     except OSError:
@@ -83,7 +88,7 @@ def _pod_namespace() -> str:
 
 
 class UrlSource:
-    """The URL of a server that needs no credentials, such as one on the loopback interface."""
+    """A configuration that is only the URL of a server that needs no credentials, for example on localhost."""
 
     def __init__(self, url: str) -> None:
         url, login = split_url(url, "server")
@@ -103,14 +108,16 @@ def make_endpoint(
     *,
     expires: float | None = None,
 ) -> Endpoint:
-    """Create the endpoint for a server, with the pool of `previous` if it has the same settings. Raises ConfigError.
+    """Create the endpoint for a server, and reuse the pool of `previous` if its connection settings are the same.
 
-    `authorization` is the value of the header. `expires` is when a credential expires, if known.
+    `authorization` is the value of the Authorization header. `expires` is the time at which the credential expires, if
+    known. Raises ConfigError if the credential or a certificate is invalid.
     """
     headers = {"Authorization": header(authorization)} if authorization else {}
     reload = time.monotonic() + _RELOAD_SECONDS
     expires = reload if expires is None else min(reload, expires)
-    # the system's certificate authorities may have been updated, which no setting shows
+    # An update of the system's certificate authorities does not change our settings. So if we rely on them and TLS has
+    # failed, create a new pool, which loads them again.
     outdated = server.certificates.authority is None and isinstance(failure, TlsError)
     if previous is not None and previous.settings == server and not outdated:
         return replace(previous, headers=lambda: headers, expires=expires)
@@ -118,7 +125,7 @@ def make_endpoint(
 
 
 def read_file(path: str | os.PathLike[str]) -> bytes:
-    """Read a file of the configuration. Raises a ConfigError that names it."""
+    """Read a configuration file. If that fails, raise a ConfigError that names the file."""
     try:
         return Path(path).read_bytes()
     except OSError as error:
@@ -126,12 +133,15 @@ def read_file(path: str | os.PathLike[str]) -> bytes:
 
 
 def bearer(token: str | bytes) -> str:
-    """Return the header's value for a token."""
+    """Return the value of the Authorization header for a bearer token."""
     return f"Bearer {token.decode('ascii', 'replace') if isinstance(token, bytes) else token}"
 
 
 def header(value: str) -> str:
-    """Return a credential as the value of a header. Raises a ConfigError that does not quote the credential."""
+    """Strip a credential and check that it is a valid header value.
+
+    If it is not, raise a ConfigError whose message does not quote the credential.
+    """
     value = value.strip()  # token files often end with a newline
     if not (value.isascii() and value.isprintable()):
         raise ConfigError("the token contains invalid characters: expected printable ASCII")

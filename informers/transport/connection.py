@@ -1,8 +1,9 @@
-"""`Connection`: a socket with its TLS sessions, on which sending never keeps us from receiving.
+"""`Connection`: a socket with its TLS sessions, which can keep receiving while a send is unfinished.
 
-A server may answer before it has read the whole request, and then stop reading. A command whose output is not read
-stops reading its input. So `send` only queues what the socket does not take at once, and `receive` sends the rest while
-it waits. Each wait ends at the deadline of the current `Exchange`.
+A blocking send could deadlock in two situations. A server may answer before it has read the whole request, and then
+stop reading. A command in a container stops reading its input if nobody reads its output. So `send` never blocks, and
+queues whatever the socket does not accept at once. `receive` sends the queued bytes while it waits for data. Each wait
+ends at the deadline of the current `Exchange`.
 """
 
 from __future__ import annotations
@@ -22,20 +23,20 @@ _LONGEST_WAIT = 86_400.0  # seconds; `poll` rejects much larger values
 
 
 class Connection:
-    """Takes over a connected socket. Only one thread at a time may use a connection."""
+    """A connection that owns an already connected socket. Only one thread at a time may use it."""
 
     def __init__(self, sock: socket.socket) -> None:
         sock.setblocking(False)
         self.socket = sock
         self._sessions: list[TlsSession] = []  # the session with an HTTPS proxy comes first
         self._unsent = bytearray()
-        self._decrypted = b""  # what has arrived together with the end of a handshake
+        self._decrypted = b""  # application data that arrived together with the end of a TLS handshake
         self._has_failed_to_send = False
         after_fork(sock, disown_socket)
 
     @property
     def is_sending(self) -> bool:
-        """Whether the socket has not yet taken all bytes that were passed to `send`."""
+        """Whether some of the bytes that were passed to `send` are still queued."""
         return bool(self._unsent)
 
     def start_tls(self, exchange: Exchange, context: ssl.SSLContext, server_name: str) -> TlsSession:
@@ -44,7 +45,7 @@ class Connection:
         while True:
             try:
                 is_complete = session.handshake(received)
-            finally:  # after a failure, this is the alert that tells the server why
+            finally:  # if the handshake has failed, this sends the TLS alert that tells the server why
                 self.send(session.encrypt(b""))
             if is_complete:
                 break
@@ -55,7 +56,7 @@ class Connection:
         return session
 
     def send(self, data: bytes) -> None:
-        """Send as much of `data` as the socket takes, and leave the rest to `receive`. Never blocks."""
+        """Send as much of `data` as the socket accepts, and queue the rest for `receive` to send. Never blocks."""
         for session in reversed(self._sessions):
             data = session.encrypt(data)
         if data and not self._has_failed_to_send:
@@ -63,7 +64,7 @@ class Connection:
             self._flush()
 
     def receive(self, exchange: Exchange, size: int = READ_BYTES) -> bytes:
-        """Wait for data, and return what has arrived, up to about `size` bytes. Empty at the end of the connection.
+        """Wait for data and return it, up to about `size` bytes. Return b"" if the server has closed the connection.
 
         :raises TimeoutError: the deadline of `exchange` has passed
         :raises OSError: the connection is lost, or `exchange` was aborted
@@ -80,11 +81,14 @@ class Connection:
             for session in self._sessions:
                 data = session.decrypt(data)
             if not data:
-                self.send(b"")  # it may have been a message of TLS itself, which needs a reply
+                self.send(b"")  # the bytes may have been a TLS protocol message, so send any reply that TLS has queued
         return data
 
     def is_idle(self) -> bool:
-        """Whether the connection can carry a new request: all was sent, and neither data nor its end has arrived."""
+        """Return whether the connection can carry a new request.
+
+        That requires that everything was sent, that no unread data has arrived, and that the server has not closed it.
+        """
         if self._unsent or self._has_failed_to_send or any(each.is_closed or each.error for each in self._sessions):
             return False
         return not _wait(self.socket, 0.0, for_writing=False)
@@ -104,7 +108,7 @@ class Connection:
                 data = self.socket.recv(size)
             except BlockingIOError:
                 data = None
-            if exchange.aborted:  # otherwise this could look like the regular end of a body
+            if exchange.aborted:  # an abort shuts down the socket, which could be mistaken for the normal end of a body
                 raise ConnectionAbortedError(errno.ECONNABORTED, "the request was aborted")
             if self._unsent:
                 self._flush()
@@ -117,16 +121,21 @@ class Connection:
             del self._unsent[: self.socket.send(self._unsent)]
         except BlockingIOError:
             pass
-        except ConnectionError:  # what the server has sent before closing says why: a response, or a TLS alert
+        except ConnectionError:
+            # Do not raise yet. Before the server closed the connection, it may have sent a response or a TLS alert that
+            # explains why, and `receive` can still read that.
             self._has_failed_to_send = True
             self._unsent.clear()
 
 
 def _wait(sock: socket.socket, seconds: float | None, *, for_writing: bool) -> bool:
-    """Wait until the socket has data or an error, or with `for_writing` also until it has room. False at a timeout."""
+    """Wait until the socket is readable or has an error. Return False if the wait times out.
+
+    With `for_writing`, the wait also ends when the socket becomes writable.
+    """
     seconds = _LONGEST_WAIT if seconds is None or seconds > _LONGEST_WAIT else seconds
     if sys.platform == "win32":
         return any(select.select([sock], [sock] if for_writing else [], [], seconds))
-    poll = select.poll()  # `select` fails here for file descriptors from 1,024 on
+    poll = select.poll()  # except on Windows, `select` fails for file descriptors of 1,024 and above
     poll.register(sock, select.POLLIN | select.POLLOUT if for_writing else select.POLLIN)
     return bool(poll.poll(1000 * seconds))

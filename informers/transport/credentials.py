@@ -1,7 +1,8 @@
 """`Credentials`: reloads the client configuration regularly, and when requests fail.
 
-A background thread does so for all requests that wait for it: a plugin may take up to a minute, but a request must not
-exceed its deadline. If the waiting requests time out, loading continues for later ones.
+The reload runs on a background thread, because a credential plugin may take up to a minute and a request must not
+exceed its deadline. All requests that need the reload wait for the same thread. If they time out, the reload continues,
+and later requests use its result.
 """
 
 from __future__ import annotations
@@ -21,8 +22,10 @@ _log = logging.getLogger(__name__)
 _PAUSE = 5.0
 """Seconds before the configuration is loaded again after loading failed or did not solve the problem."""
 _RELOAD_WAIT = 1.0
-"""Seconds that a request waits for a configuration that is due. Files load at once; a plugin may take a minute, but it
-runs that long before its credential expires.
+"""Seconds that a request waits for a scheduled reload before it continues with the old configuration.
+
+Files load at once. A credential plugin may take a minute, but it is started up to a minute before its credential
+expires, so the old credential is usually still valid.
 """
 
 
@@ -33,20 +36,23 @@ class _Loading:
 
 
 class Credentials:
-    """The current endpoint of one client. Thread-safe. The constructor loads the configuration; raises ConfigError."""
+    """Holds the current endpoint of one client. Thread-safe.
+
+    The constructor loads the configuration, and raises ConfigError if that fails.
+    """
 
     def __init__(self, source: EndpointSource) -> None:
         self._source = source
         self._lock = threading.Lock()
         self._endpoint = source.load()
         self._running: _Loading | None = None
-        self._not_before: dict[type[InformersError], float] = {}  # by kind of failure
+        self._not_before: dict[type[InformersError], float] = {}  # when each error type may next cause a reload
         self._logged = ""
         after_fork(self, Credentials._after_fork)
 
     def _after_fork(self) -> None:
         self._lock = threading.Lock()
-        self._running = None  # its thread is gone
+        self._running = None  # the thread of a running reload does not exist in the child process
 
     @property
     def endpoint(self) -> Endpoint:
@@ -54,10 +60,10 @@ class Credentials:
         return self._endpoint
 
     def current(self, timeout: float | None) -> Endpoint:
-        """Return the endpoint, reloaded if it is due. Blocks for at most `timeout` seconds, and at most 1 s.
+        """Return the endpoint, after reloading it if a reload is due.
 
-        If loading fails or takes longer, the old endpoint is returned, which may still work. An urgent request does not
-        wait at all.
+        This method waits for the reload for at most `timeout` seconds, and never for more than 1 s. An urgent request
+        does not wait at all. If the reload fails or takes longer, the old endpoint is returned, which may still work.
         """
         expires = self._endpoint.expires
         if expires is not None and time.monotonic() >= expires:
@@ -67,12 +73,13 @@ class Credentials:
         return self._endpoint
 
     def renew(self, failed: Endpoint, failure: InformersError, timeout: float | None) -> bool:
-        """Reload the endpoint because a request to `failed` ended with `failure`. Return whether the endpoint has
-        changed.
+        """Reload the configuration after a failed request, and return whether the endpoint has changed.
 
-        Reloads at most once in 5 s per type of failure, no matter how many requests fail. Waits for at most `timeout`
-        seconds. Raises ConfigError if loading fails, and TimeoutError if it takes longer (it then continues in the
-        background).
+        `failed` is the endpoint that the request used, and `failure` is its error. Each type of error causes at most
+        one reload in 5 s, no matter how many requests fail.
+
+        Raises ConfigError if the reload fails. Raises TimeoutError if the reload takes more than `timeout` seconds, in
+        which case it continues in the background.
         """
         if failed.expires is None:
             return False
@@ -101,7 +108,8 @@ class Credentials:
             endpoint = self._source.load(before, failure)
         except ConfigError as error:
             loading.error = error
-        except Exception as error:  # noqa: BLE001 - waiting requests need any error of the official loader
+        # The official client's loader may raise any exception, and the waiting requests must still learn about it.
+        except Exception as error:  # noqa: BLE001 - reported to the waiting requests
             loading.error = ConfigError(f"loading the configuration failed: {type(error).__name__}: {error}")
         again = time.monotonic() + _PAUSE
         if loading.error is not None:
@@ -114,7 +122,7 @@ class Credentials:
                 self._not_before[type(failure)] = again
         if endpoint.pool is not before.pool:
             _log.info("the client configuration has changed; new connections use the new address and certificates")
-            before.pool.reset()  # not closed: another thread may be about to send a request
+            before.pool.reset()  # do not close the old pool, because another thread may be about to use it
         loading.done.set()
 
     def _log(self, error: ConfigError | None) -> None:

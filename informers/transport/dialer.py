@@ -1,6 +1,6 @@
 """`Dialer`: opens connections to a `Server`, directly or through a proxy, and with TLS if its URL asks for that.
 
-All steps share the deadline of one `Exchange`, and another thread can abort each step except the name lookup.
+All steps of connecting share the deadline of one `Exchange`. Another thread can abort any step except the DNS lookup.
 """
 
 from __future__ import annotations
@@ -43,9 +43,10 @@ class Server:
     """The settings of the connections to a server. `url` contains no password.
 
     :param verify: check the server's certificate
-    :param tls_server_name: the name that is sent in the handshake and that the certificate must have, if that is not
+    :param tls_server_name: the server name to send in the TLS handshake and to expect in the certificate; by default
         the host in `url`
-    :param assert_hostname: as in the official client: another name that the certificate must have, or False for any
+    :param assert_hostname: as in the official client, a different name to expect in the certificate, or False to accept
+        any name
     """
 
     url: str
@@ -75,7 +76,7 @@ class Address(NamedTuple):
     def of(cls, url: str) -> Address:
         """Split a URL that `split_url` has accepted."""
         parts = urlsplit(url)
-        host = (parts.hostname or "").replace("%25", "%")  # which precedes the zone of an IPv6 address
+        host = (parts.hostname or "").replace("%25", "%")  # in a URL, the "%" before an IPv6 zone is written as "%25"
         if ":" in host:
             name = f"[{host.partition('%')[0]}]"
         else:
@@ -85,19 +86,19 @@ class Address(NamedTuple):
 
     @property
     def host_and_port(self) -> str:
-        """`authority`, with the port even if that is the default."""
+        """The host and port as in `authority`, but the port is included even if it is the default port."""
         return self.authority.removesuffix(f":{self.port}") + f":{self.port}"
 
 
 class Dialer:
-    """Thread-safe. The constructor raises ConfigError if a certificate is invalid."""
+    """Opens connections to one server. Thread-safe. The constructor raises ConfigError if a certificate is invalid."""
 
     def __init__(self, server: Server) -> None:
         self._server, self._proxy = server, server.proxy
         self.address = Address.of(server.url)
         self._first_hop = self.address if server.proxy is None else Address.of(server.proxy.url)
         self.is_forwarded = self._proxy is not None and self.address.scheme == "http" and not self._uses_socks
-        """Whether a proxy forwards each request instead of tunnelling the connection, as it does for plain HTTP."""
+        """Whether the proxy forwards each request instead of tunnelling. HTTP proxies do this for http:// servers."""
         self._contexts: list[ssl.SSLContext] = []
         if self.address.scheme == "https":
             self._contexts.append(server.certificates.context(verify=server.verify))
@@ -108,7 +109,7 @@ class Dialer:
                 _log.warning("%s: the certificate is not verified, so the connection is not secure", server.url)
         self._proxy_context = None
         if server.proxy is not None and self._first_hop.scheme == "https":
-            # As in Go, the certificates for the server apply to the proxy too.
+            # As in Go, the certificate settings for the server are also used for the connection to an HTTPS proxy.
             self._proxy_context = server.proxy.tls_context or server.certificates.context(verify=server.verify)
 
     @property
@@ -116,9 +117,9 @@ class Dialer:
         return self._first_hop.scheme.startswith("socks")
 
     def connect(self, exchange: Exchange) -> Connection:
-        """Return a new connection, which `exchange` controls. Raises OSError.
+        """Open a new connection within the deadline of `exchange`, which can also abort it. Raises OSError.
 
-        If the server's certificate cannot be verified, the fallback contexts are tried in turn; see `Certificates`.
+        If the server's certificate cannot be verified, each of `Certificates.fallback_contexts` is tried in turn.
         """
         errors: list[ssl.SSLCertVerificationError] = []
         contexts: Sequence[ssl.SSLContext | None] = self._contexts
@@ -127,7 +128,7 @@ class Dialer:
                 return self._connect(exchange, context)
             except ssl.SSLCertVerificationError as error:
                 errors.append(error)
-        # A wrong signature only says that we have tried the wrong authority, so any other error is more helpful.
+        # A signature failure only means that we tried the wrong certificate authority, so prefer any other error.
         raise next((error for error in errors if error.verify_code != _SIGNATURE_FAILURE), errors[0])
 
     def _connect(self, exchange: Exchange, context: ssl.SSLContext | None) -> Connection:
@@ -155,7 +156,7 @@ class Dialer:
         return connection
 
     def _open_socket(self, exchange: Exchange) -> socket.socket:
-        """Try the addresses of the server, or of its proxy, in turn."""
+        """Connect to the proxy if there is one, and otherwise to the server. Each IP address is tried in turn."""
         try:
             found = socket.getaddrinfo(self._first_hop.host, self._first_hop.port, type=socket.SOCK_STREAM)
         except UnicodeError as error:
@@ -183,7 +184,10 @@ class Dialer:
         return sock
 
     def _pass_proxy(self, exchange: Exchange, connection: Connection, proxy: Proxy) -> None:
-        """Start TLS with an HTTPS proxy, and ask for a tunnel unless the proxy forwards each request."""
+        """Set up a connection to a proxy for use with the server.
+
+        Start TLS if it is an HTTPS proxy. Then ask for a tunnel, unless the proxy forwards each request.
+        """
         if self._proxy_context is not None:
             connection.start_tls(
                 exchange, self._proxy_context, _tls_name(proxy.tls_server_name or self._first_hop.host)
@@ -199,5 +203,5 @@ class Dialer:
 
 
 def _tls_name(host: str) -> str:
-    """Return the name to look for in a certificate, which has neither the zone of an IPv6 address nor a final dot."""
+    """Return the name to look for in a certificate: `host` without an IPv6 zone or a trailing dot."""
     return host.strip("[]").partition("%")[0] if ":" in host else host.rstrip(".")

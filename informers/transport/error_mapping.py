@@ -1,6 +1,6 @@
 """Translates the exceptions of sockets, TLS, proxies and the HTTP parser into the errors of this package.
 
-Messages name the address and the reason; the original exception is the cause.
+The message of each error names the address and the reason. The original exception becomes the error's cause.
 """
 
 from __future__ import annotations
@@ -26,7 +26,10 @@ from informers.transport.exchange import Exchange
 from informers.transport.http11 import InvalidBody, InvalidResponse
 
 _CUT = (ssl.SSLEOFError, ssl.SSLZeroReturnError)
-"""Raised by TLS when the peer closes the connection, even during the handshake; no sign of a certificate problem."""
+"""The errors that TLS raises when the peer closes the connection.
+
+They do not indicate a certificate problem, even if they occur during the handshake.
+"""
 
 
 def translate(
@@ -39,9 +42,9 @@ def translate(
     *,
     is_write: bool,
 ) -> RequestError:
-    """Return the error for `raised`, the exception that ended `exchange`."""
+    """Translate `raised`, the exception that ended `exchange`, into a `RequestError`."""
     chain = list(_chain(raised))
-    maybe_applied = is_write and exchange.sent and not _is_client_refused(chain)
+    maybe_applied = is_write and exchange.sent and not _is_client_rejected(chain)
     if isinstance(raised, InvalidResponse):
         return MalformedResponseError(
             f"{address}: the server at this address does not speak HTTP: {raised}",
@@ -90,17 +93,18 @@ def _classify(chain: list[BaseException], exchange: Exchange) -> tuple[type[Tran
             return TlsError, f"TLS handshake failed: {_text(reason)}"
         if isinstance(reason, OSError):
             return ConnectionRefused, f"cannot connect: {_text(reason)}"
-    if _is_client_refused(chain):
+    if _is_client_rejected(chain):
         return TlsError, f"the server rejected the client certificate: {_text(reason)}"
     if isinstance(reason, OSError | InvalidBody):
         return ConnectionReset, f"connection lost {_stage(exchange)}: {_text(reason)}"
     return TransportError, f"{type(chain[0]).__name__}: {chain[0]}"
 
 
-def _is_client_refused(chain: list[BaseException]) -> bool:
-    """Whether the server rejected the client's certificate.
+def _is_client_rejected(chain: list[BaseException]) -> bool:
+    """Return whether the server rejected the client's certificate.
 
-    With TLS 1.3 the client learns that after it has sent the request, which the server has not read.
+    With TLS 1.3, the client learns of the rejection only after it has sent the request. The server has not read that
+    request, so a write cannot have been applied.
     """
     reasons = [cause.reason or "" for cause in chain if isinstance(cause, ssl.SSLError)]
     return any("_ALERT_" in reason and ("CERTIFICATE" in reason or "UNKNOWN_CA" in reason) for reason in reasons)

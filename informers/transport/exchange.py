@@ -1,7 +1,8 @@
 """`Exchange`: the deadline of one request and its response. `Cancellation` aborts exchanges from another thread.
 
-A timeout for each read would let a server that sends a byte now and then keep a request alive forever. So all waits of
-a request end at one deadline. An exchange also records how far the request has come, which its error will report.
+If each read had its own timeout, a server that sends a byte now and then could keep a request alive forever. So all
+waits of a request end at one deadline. An exchange also records how far the request has progressed, so that an error
+can say at which stage it failed.
 """
 
 from __future__ import annotations
@@ -15,12 +16,18 @@ from typing import Any
 
 
 class Exchange:
-    """One request and its response. `deadline` is on time.monotonic and may be changed; None means no deadline."""
+    """The state of one request and its response.
+
+    `deadline` is a `time.monotonic` time, or None for no deadline. It may be changed while the request runs.
+    """
 
     def __init__(self, deadline: float | None) -> None:
         self.deadline = deadline
         self.pace: float | None = None
-        """Bytes per second. Each received byte extends the deadline, so a faster response never times out."""
+        """The minimum download rate in bytes per second, if any.
+
+        Each `pace` bytes received extend the deadline by one second, so a response that arrives faster never times out.
+        """
         self.connected = False
         """Whether the connection is established, including TLS."""
         self.sent = False
@@ -57,7 +64,7 @@ class Exchange:
             self._socket = sock
 
     def connect(self, sock: socket.socket, address: Any) -> None:
-        """Connect a socket. `abort` ends the attempt, which may then seem to succeed."""
+        """Connect a socket. `abort` interrupts the attempt, but this method may then return without an error."""
         self.attach(sock)
         sock.settimeout(self.remaining())
         sock.connect(address)
@@ -67,7 +74,7 @@ class Exchange:
         with self._lock:
             self.aborted = True
             if self._socket is not None:
-                with suppress(OSError):  # no longer connected
+                with suppress(OSError):  # the socket may no longer be connected
                     self._socket.shutdown(socket.SHUT_RDWR)
 
     def detach(self) -> None:
@@ -77,11 +84,12 @@ class Exchange:
 
 
 class Cancellation:
-    """Aborts the requests made under it (see `Transport.cancel_scope`): those in flight, and all later ones.
-    Thread-safe.
+    """Aborts a group of requests, both those in flight and all later ones. Thread-safe.
 
-    With a `pace` (bytes per second), the timeout of a request limits the time without progress: each `pace` bytes of
-    the response extend it by a second.
+    A request belongs to the group if it is made inside `Transport.cancel_scope` with this cancellation.
+
+    If `pace` (bytes per second) is given, each `pace` bytes of a response extend the deadline of the request by one
+    second. A request then times out only if its response stalls or arrives too slowly.
     """
 
     def __init__(self, pace: float | None = None) -> None:
@@ -99,7 +107,7 @@ class Cancellation:
             exchange.abort()
 
     def add(self, exchange: Exchange) -> None:
-        """Add an exchange, and abort it if this was cancelled already."""
+        """Add an exchange to the group, and abort it at once if `cancel` has already been called."""
         exchange.pace = self._pace
         with self._lock:
             self._exchanges.add(exchange)
@@ -108,7 +116,7 @@ class Cancellation:
             exchange.abort()
 
     def discard(self, exchange: Exchange) -> None:
-        """Remove an exchange that has ended or that another owner now controls."""
+        """Remove an exchange that has ended, or that has become an open stream which its reader will close."""
         exchange.pace = None
         with self._lock:
             self._exchanges.discard(exchange)

@@ -1,8 +1,9 @@
 """`ExecPlugin`: runs the credential plugin of a kubeconfig (``user.exec``) with a time limit.
 
-The official client runs plugins without a limit and continues without credentials if they fail. Here a plugin that
-hangs is killed, and a failure is an error. As with kubectl, the plugin writes to the standard error of this process,
-where it can ask the user to log in. Errors never quote its output. Reference: client.authentication.k8s.io.
+The official client runs plugins without a time limit, and continues without credentials if they fail. This module kills
+a plugin that hangs, and treats a failure as an error. As with kubectl, the plugin writes to the standard error of this
+process, where it can ask the user to log in. Error messages never quote the plugin's output. Reference: the API
+client.authentication.k8s.io.
 """
 
 from __future__ import annotations
@@ -51,41 +52,49 @@ class ExecCredential(Section, rename="camel"):
 
 
 class ExecPlugin:
-    """The credential plugin of one client. Its credential is reused until it expires or is rejected. Not thread-safe.
+    """Runs the credential plugin of one client, and caches the credential. Not thread-safe.
 
-    The configuration is read often, and a plugin may ask the user to log in each time it runs.
+    The credential is reused until it expires or is rejected. Without this cache, every reload of the configuration
+    would run the plugin, which may ask the user to log in each time.
     """
 
     def __init__(self) -> None:
         self.renew_at: float | None = None
-        """When to run the plugin again, on time.monotonic. None: when the credential is rejected."""
+        """The `time.monotonic` time at which to run the plugin again.
+
+        If it is None, the credential is used until the server rejects it.
+        """
         self._credential: ExecCredential | None = None
         self._inputs: tuple[object, ...] = ()
 
     def credential(
         self, plugin: ExecConfig, cluster: Mapping[str, Any], *, directory: Path, failure: InformersError | None
     ) -> ExecCredential:
-        """Return the credential; run the plugin if necessary, which blocks for at most 60 s. Raises ConfigError.
+        """Return the credential, and run the plugin first if necessary. Raises ConfigError if the plugin fails.
 
-        `cluster` (see `cluster_info`) is passed to the plugin if it asks for it. A command with a relative path starts
-        at `directory`. `failure` is the error of a request that used the last credential, if it failed.
+        Running the plugin blocks for at most 60 s. `cluster` (see `cluster_info`) is passed to the plugin if its
+        configuration sets provideClusterInfo. A relative command path is resolved against `directory`. If a request
+        with the previous credential has failed, `failure` is its error.
         """
         inputs = (plugin, cluster if plugin.provide_cluster_info else None, directory)
         known = self._credential
         due = self.renew_at is not None and time.monotonic() >= self.renew_at
-        if known is None or inputs != self._inputs or due or _is_refusal(failure, known):
+        if known is None or inputs != self._inputs or due or _is_rejection(failure, known):
             known = _run(*inputs)
             self._credential, self._inputs, self.renew_at = known, inputs, _renewal_time(known.expires)
         return known
 
 
-def _is_refusal(failure: InformersError | None, credential: ExecCredential) -> bool:
-    """Whether `failure` may be due to the credential. A certificate can also be rejected in the TLS handshake."""
+def _is_rejection(failure: InformersError | None, credential: ExecCredential) -> bool:
+    """Return whether `failure` may mean that the server rejected the credential.
+
+    A TLS error counts only for a client certificate, which the server can reject during the handshake.
+    """
     return isinstance(failure, ApiError) or (isinstance(failure, TlsError) and bool(credential.client_key_data))
 
 
 def _renewal_time(expires: float | None) -> float | None:
-    """Return when to renew a credential, on time.monotonic: shortly before `expires`, which is in epoch seconds."""
+    """Return the `time.monotonic` time at which to renew a credential, shortly before the Unix time `expires`."""
     if expires is None:
         return None
     left = expires - time.time()
@@ -107,11 +116,13 @@ def cluster_info(cluster: Cluster, authority: bytes | None) -> dict[str, Any]:
 
 
 def _run(plugin: ExecConfig, cluster: Mapping[str, Any] | None, directory: Path) -> ExecCredential:
-    where = f"exec plugin {plugin.command.partition(' -')[0]}"  # options that belong in `args` may be secret
+    # Leave options out of error messages. A user may have put them in `command` instead of `args`, and they may be
+    # secret.
+    where = f"exec plugin {plugin.command.partition(' -')[0]}"
     interactive = plugin.interactive_mode != "Never" and os.isatty(0)
     if plugin.interactive_mode == "Always" and not interactive:
         raise ConfigError(f"{where}: interactiveMode is Always, but standard input is not a terminal")
-    # `subprocess` would search the $PATH of the plugin's own environment
+    # Find the executable ourselves, because `subprocess` would search the $PATH of the plugin's environment, not ours.
     command = os.path.normpath(directory / plugin.command) if os.path.dirname(plugin.command) else plugin.command
     if (executable := shutil.which(command)) is None:
         raise ConfigError(f"{where}: executable not found{f' ({plugin.install_hint})' if plugin.install_hint else ''}")

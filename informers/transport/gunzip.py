@@ -12,25 +12,26 @@ from collections import deque
 from collections.abc import Iterable
 
 _GZIP_FORMAT = 16 + zlib.MAX_WBITS
-_PIECE = 64 << 10  # bytes per call of zlib, which copies the input that it has not consumed
-# A body may exceed one of these limits, but not both. Lists of pods shrink about 20 times; gzip can reach 1,000.
+_PIECE = 64 << 10  # input bytes per zlib call; kept small, because zlib copies all input that it has not consumed
+# To stop decompression bombs, a body is rejected if it exceeds both the size limit and the limit for the compression
+# ratio. Lists of pods have a ratio of about 20, while gzip can reach 1,000.
 _MAX_BYTES = 256 << 20
 _MAX_RATIO = 100
 
 
 def is_gzip(content_encoding: str) -> bool:
-    """Whether a response with this Content-Encoding is compressed with gzip."""
+    """Return whether a response with this Content-Encoding is compressed with gzip."""
     return content_encoding.lower() == "gzip"
 
 
 class Gunzip:
-    """Decompresses a stream no faster than it is read."""
+    """Decompresses a gzip stream on demand, producing only as many bytes as `read` asks for."""
 
     def __init__(self) -> None:
         self._input: deque[bytes | memoryview] = deque()
         self._member = zlib.decompressobj(_GZIP_FORMAT)
         self.incomplete = False
-        """Whether the data that was read ends inside a gzip member."""
+        """Whether decompression has stopped in the middle of a gzip member."""
 
     def feed(self, *pieces: bytes) -> None:
         """Add compressed bytes."""
@@ -39,7 +40,7 @@ class Gunzip:
             self._input.extend(data[start : start + _PIECE] for start in range(0, len(data), _PIECE))
 
     def read(self, size: int) -> bytes:
-        """Return up to `size` bytes; none if more input is needed. Raises ValueError for invalid data."""
+        """Return up to `size` bytes, or b"" if more input is needed. Raises ValueError for invalid data."""
         output = bytearray()
         while len(output) < size and (self._input or self.incomplete):
             try:
@@ -61,7 +62,7 @@ class Gunzip:
 def gunzip(pieces: Iterable[bytes]) -> bytes:
     """Decompress a whole body, piece by piece. Raises ValueError if it is invalid, truncated, or expands too much."""
     stream, received = Gunzip(), 0
-    with io.BytesIO() as body:  # closed, so that a traceback does not keep the memory
+    with io.BytesIO() as body:  # close the buffer on errors, so that the traceback does not keep it in memory
         for piece in pieces:
             stream.feed(piece)
             received += len(piece)

@@ -1,7 +1,7 @@
 """The messages of HTTP/1.1 (RFC 9112): `encode_request` and `ResponseParser`. No I/O.
 
-httptools does the parsing. This module adds what a client needs beyond it: interim responses, responses whose end
-depends on the request or on the connection, and a limit for headers.
+httptools does the parsing. This module adds three things that a client needs: it skips interim responses, it finds the
+end of a response where that depends on the request method or on the connection closing, and it limits the header size.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from urllib.parse import quote
 
 import httptools
 
-# A server sends one Warning header for each unknown field, so this has to be much more than usual headers take.
+# The limit is far above the usual size of headers, because a server sends one Warning header for each unknown field.
 _MAX_HEADER_BYTES = 1 << 18
 _TOKEN = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)
 _UNSAFE_IN_TARGET = re.compile(r'[^!-~]|["#<>\\^`{|}]')
@@ -24,15 +24,15 @@ class InvalidResponse(ValueError):
 
 
 class InvalidBody(ValueError):
-    """The chunks of a body are damaged."""
+    """The chunked encoding of a response body is invalid."""
 
 
 def encode_request(method: str, target: str, headers: Collection[tuple[str, str]], body: bytes | None) -> bytes:
-    """Return a request as it is sent, with a Content-Length if it needs one.
+    """Encode a request as the bytes to send, and add a Content-Length header if the request needs one.
 
     :param target: the path with its query. Characters that a URL cannot contain are percent-encoded
-    :param headers: names and values in Latin-1. Names may repeat, and there must be a Host
-    :raises ValueError: the method or a header would change the structure of the request
+    :param headers: names and values in Latin-1. Names may repeat, and a Host header is required
+    :raises ValueError: the method or a header contains characters that would change the structure of the request
     """
     if not _TOKEN.fullmatch(method):
         raise ValueError(f"method: expected a word such as GET, got {method!r}")
@@ -48,9 +48,10 @@ def encode_request(method: str, target: str, headers: Collection[tuple[str, str]
 
 
 class ResponseParser:
-    """Parses the response to one request with this method. Interim responses, such as 100 Continue, are skipped.
+    """Parses the response to one request. `method` is the HTTP method of that request.
 
-    After 101 Switching Protocols, all further bytes count as the body. The methods ``on_...`` are for httptools.
+    Interim responses, such as 100 Continue, are skipped. After 101 Switching Protocols, all further bytes count as the
+    body. The methods ``on_...`` are callbacks for httptools.
     """
 
     def __init__(self, method: str) -> None:
@@ -66,9 +67,10 @@ class ResponseParser:
         self._headers: dict[bytes, bytes] = {}
         self._pieces: list[bytes] = []
         self._bytes_without_body = 0
-        self.on_body = self._pieces.append  # a watch has a chunk for each event, so this must not be Python code
+        # This callback runs for each event of a watch, so it is a built-in method and not a slower Python function.
+        self.on_body = self._pieces.append
         self._parser = httptools.HttpResponseParser(self)
-        # Go accepts these deviations, so a proxy that has them works with kubectl.
+        # Go accepts these deviations from the standard. We do too, so that we work with the same proxies as kubectl.
         self._parser.set_dangerous_leniencies(
             lenient_chunked_length=True,
             lenient_headers=True,
@@ -78,16 +80,18 @@ class ResponseParser:
         )
 
     def header(self, name: str, default: str = "") -> str:
-        """Return the value of a header, whose name is case-insensitive. Of repeated headers, the last counts."""
+        """Return the value of a header. The name is case-insensitive. For a repeated header, return the last value."""
         value = self._headers.get(name.lower().encode())
         return default if value is None else value.decode("latin-1").strip()
 
     def feed(self, data: bytes) -> list[bytes]:
-        """Parse received bytes, and return the pieces of the body in them. Empty `data` means that no more will come.
+        """Parse received bytes, and return the pieces of the body that they contain.
 
-        :raises InvalidResponse: see there
-        :raises InvalidBody: see there
-        :raises ConnectionResetError: the data has ended before the response has
+        Pass empty `data` to signal that the connection has ended.
+
+        :raises InvalidResponse: the status line or headers are not HTTP, or the headers or trailers are too long
+        :raises InvalidBody: the chunked encoding of the body is invalid
+        :raises ConnectionResetError: the connection ended before the response was complete
         """
         if not data:
             self._end()
@@ -104,11 +108,11 @@ class ResponseParser:
                 raise InvalidResponse(str(error.__context__ if is_ours else error)) from None
             if not self.is_complete:
                 raise InvalidBody(str(error)) from None
-            self.keeps_alive = False  # the server has sent more than its response
+            self.keeps_alive = False  # the server has sent extra bytes after the response
         pieces = self._pieces[:]
         self._pieces.clear()
         if self.is_complete:
-            del self._parser  # it refers to this object, and only the garbage collector could free such a cycle
+            del self._parser  # break the reference cycle with the parser, which only the garbage collector could free
             return [] if self._has_no_body() else pieces
         self._bytes_without_body = 0 if pieces else self._bytes_without_body + len(data)
         if self._bytes_without_body > _MAX_HEADER_BYTES:
@@ -117,7 +121,11 @@ class ResponseParser:
         return pieces
 
     def _end(self) -> None:
-        """Complete a body that only the end of the connection delimits (RFC 9112, section 6.3)."""
+        """Handle the end of the connection.
+
+        This completes a body that has neither Content-Length nor Transfer-Encoding (RFC 9112, section 6.3). Any other
+        response is truncated, and ConnectionResetError is raised.
+        """
         if not self.status:
             raise ConnectionResetError("the server has closed the connection without a response")
         if self.header("Content-Length") or self.header("Transfer-Encoding"):
@@ -125,7 +133,10 @@ class ResponseParser:
         self.is_complete, self.keeps_alive = True, False
 
     def _has_no_body(self) -> bool:
-        """Whether the request rules out a body, whatever the headers say. httptools does not know the request."""
+        """Return whether the request method rules out a response body, regardless of the headers.
+
+        httptools cannot decide this, because it does not know the request.
+        """
         return self._method in ("HEAD", "CONNECT")
 
     def on_message_begin(self) -> None:
@@ -138,7 +149,7 @@ class ResponseParser:
 
     def on_header(self, name: bytes, value: bytes) -> None:
         if self.status:
-            return  # a trailer
+            return  # a field that arrives after the headers are complete is a trailer, which we ignore
         if (name := name.lower()) == b"warning":
             self.warnings.append(value)
         else:

@@ -12,13 +12,15 @@ from informers.support.arguments import checked
 @checked
 @dataclass(frozen=True, slots=True)
 class Impersonation:
-    """The user to impersonate, as with ``kubectl --as``. The server checks that the client's own user is allowed to.
+    """The user to impersonate, as with ``kubectl --as``.
+
+    The server checks that the authenticated user is allowed to impersonate this user.
 
     :param user: the user's name
     :param groups: the user's groups
     :param uid: the user's UID
     :param extra: further attributes for authorizers, each with one value or several
-    :raises ValueError: if `user` is blank, which the server would take as no impersonation, or if a value contains
+    :raises ValueError: if `user` is blank, because the server would then not impersonate anyone, or if a value contains
         control characters
     """
 

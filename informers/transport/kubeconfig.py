@@ -1,8 +1,8 @@
 """`KubeconfigSource`: loads the client configuration from kubeconfig files.
 
-A file means what it means to kubectl; ``docs/howto/kubeconfig.md`` lists the exceptions. This module merges the files
-and chooses among a user's credentials. The fields are in `kubeconfig_schema.py`; credentials that expire come from
-`exec_plugin.py` and `oidc.py`.
+Files are interpreted as kubectl interprets them, with the exceptions listed in ``docs/howto/kubeconfig.md``. This
+module merges the files and chooses among a user's credentials. `kubeconfig_schema.py` defines the fields. Credentials
+that expire come from `exec_plugin.py` and `oidc.py`.
 """
 
 from __future__ import annotations
@@ -36,10 +36,11 @@ _ADVICE = "; set KUBECONFIG, pass the path of a kubeconfig, or run `pysedna loca
 
 
 class KubeconfigSource:
-    """One context of a kubeconfig: one file, or several joined by ``:``; by default $KUBECONFIG or ~/.kube/config.
+    """Loads one context of a kubeconfig.
 
-    If `context` is not given, the current context of the first load is used; later changes of current-context have
-    no effect.
+    `path` is one file, or several files joined by ``:``. The default is $KUBECONFIG or ~/.kube/config. If `context` is
+    not given, the source keeps using the context that was current when it was first loaded. Later changes of
+    current-context have no effect.
     """
 
     def __init__(self, path: str | os.PathLike[str] | None = None, context: str | None = None) -> None:
@@ -61,7 +62,8 @@ class KubeconfigSource:
         try:
             return self._load(previous, failure)
         except ConfigError as error:
-            raise ConfigError(f"kubeconfig {self._path}: {error}") from error.__cause__  # one error, not a chain of two
+            # Keep the original cause, so that the traceback shows one ConfigError instead of two.
+            raise ConfigError(f"kubeconfig {self._path}: {error}") from error.__cause__
         except (OSError, ValueError) as error:
             raise ConfigError(f"kubeconfig {self._path}: {error}") from error
 
@@ -100,7 +102,8 @@ class KubeconfigSource:
             url,
             Certificates.from_pem(authority, identity.certificate, identity.key),
             verify=not (cluster.insecure_skip_tls_verify and url.startswith("https:")),
-            proxy=proxy and replace(proxy, tls_server_name=cluster.tls_server_name or None),  # as in Go
+            # As in Go, tls-server-name applies to an HTTPS proxy too.
+            proxy=proxy and replace(proxy, tls_server_name=cluster.tls_server_name or None),
             tls_server_name=cluster.tls_server_name or None,
             disable_compression=cluster.disable_compression,
         )
@@ -122,7 +125,7 @@ class KubeconfigSource:
         self._files = files
 
     def _find(self, kind: str, name: str) -> tuple[_File, Any]:
-        """Return the first file that has a cluster, context or user of this name, and the fields that it has there."""
+        """Return the first file that defines the named cluster, context or user, and the fields of that entry."""
         entries = [(file, entry) for file in self._files.values() for entry in file.document.get(f"{kind}s") or ()]
         for file, entry in entries:
             if (entry.get("name") or "") == name:
@@ -151,7 +154,7 @@ class _File:
         try:
             return Path(os.path.normpath(self.path.parent / path)).read_bytes()
         except OSError as error:
-            # a common slip is to put the token or the key itself where its path belongs
+            # A common mistake is to put the token or key itself where its path belongs, so do not quote such values.
             shown = "its file" if name in ("tokenFile", "client-key") or len(path) > 255 else path
             raise ConfigError(f"{name}: cannot read {shown}: {error.strerror}") from None
 
@@ -167,7 +170,7 @@ class _File:
             raise ConfigError(f"{name}-data: expected base64") from None
 
     def save(self) -> None:
-        """Write `document` back, unless another program has changed the file since it was read."""
+        """Write `document` back to the file, unless another program has changed the file since it was read."""
         from informers import yaml
 
         try:
@@ -178,8 +181,12 @@ class _File:
 
 
 def _rewrite(path: Path, content: bytes) -> None:
-    """Change the content of a file, atomically if it can be replaced. Its owner and mode stay. Raises OSError."""
-    with path.open("r+b") as original:  # a read-only file must not be replaced either
+    """Replace the content of a file and keep its owner and mode. Raises OSError.
+
+    The change is atomic if a new file can be renamed over the old one. Otherwise the file is overwritten in place.
+    """
+    # Opening for writing fails for a read-only file. Such a file must not be replaced by a rename either.
+    with path.open("r+b") as original:
         owner = os.fstat(original.fileno())
     try:
         with tempfile.TemporaryDirectory(prefix=f".{path.name}.", dir=path.parent) as directory:
@@ -195,13 +202,17 @@ def _rewrite(path: Path, content: bytes) -> None:
     except OSError as error:
         if error.errno not in (errno.EACCES, errno.EPERM, errno.EROFS, errno.EBUSY):
             raise
-        # A file that is mounted into a container, for example. The old refresh token may no longer be valid.
+        # The file cannot be replaced, for example because it is mounted into a container. Overwrite it in place,
+        # because the old refresh token in it may no longer be valid.
         path.write_bytes(content)
 
 
 @dataclass(frozen=True, slots=True, repr=False)
 class _Identity:
-    """What authenticates a user: a header value, a certificate and its key, or both. `expires` is on time.monotonic."""
+    """The credentials of a user: an Authorization header value, a client certificate with its key, or both.
+
+    `expires` is a `time.monotonic` time.
+    """
 
     authorization: str | None = None
     certificate: bytes | None = None
@@ -210,7 +221,7 @@ class _Identity:
 
 
 def _server_url(server: str) -> tuple[str, Login | None]:
-    """Parse the address of a cluster. ``host:port`` means plain HTTP, even if the cluster has an authority."""
+    """Parse the address of a cluster. ``host:port`` means plain HTTP, even if a certificate authority is configured."""
     return split_url(server if "/" in server.removesuffix("/") else f"http://{server}", "server")
 
 
@@ -229,7 +240,7 @@ def _static_identity(user: User, file: _File) -> _Identity:
 
 
 def _authorization(user: User, file: _File) -> str | None:
-    if user.token_file:  # it is kept up to date, so `token` is only the fallback
+    if user.token_file:  # the token file is kept up to date, so `token` is used only if the file is unusable
         try:
             if token := file.read("tokenFile", user.token_file).strip():
                 return bearer(token)
@@ -243,11 +254,15 @@ def _authorization(user: User, file: _File) -> str | None:
 
 
 def _with_oidc_token(identity: _Identity, fields: dict[str, Any], file: _File) -> _Identity:
-    """Add the ID token of an auth provider. If it has expired, new tokens are put into `fields`, a part of `file`."""
+    """Return `identity` with the ID token of the oidc auth provider added.
+
+    `fields` is the provider's config inside the document of `file`. If the token has expired, it is refreshed, the new
+    tokens are stored in `fields`, and the file is saved.
+    """
     config = OidcConfig.parse(fields, "oidc")
     if config.seconds_left(time.time()) <= 0:
         data = config.idp_certificate_authority_data
-        # unlike all other paths, kubectl resolves this one in the working directory
+        # kubectl resolves this path against the working directory, unlike all other paths in a kubeconfig.
         path = "" if data or not config.idp_certificate_authority else os.path.abspath(config.idp_certificate_authority)
         fields |= refresh_tokens(config, file.read_pem("idp-certificate-authority", path, data))
         config = OidcConfig.parse(fields, "oidc")

@@ -1,7 +1,8 @@
 """The fields of a kubeconfig, and the combinations of them that client-go's `clientcmd` allows.
 
-kubectl skips fields that it does not know. Here they are errors, because a skipped field may be the one that limits
-what the client can do. Neither errors nor reprs show values, since a slip can put a secret into any field.
+kubectl ignores fields that it does not know. This module rejects them, because an ignored field might have been meant
+to restrict what the client can do. Error messages and reprs never show values, because a user may put a secret into any
+field by mistake.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ def decode(content: bytes) -> Any:
 
 
 class Section(msgspec.Struct, rename="kebab"):
-    """A mapping with known fields. As in Go, a field that is null or empty is not set."""
+    """The base class for the sections of a kubeconfig. As in Go, a field that is null or empty counts as not set."""
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__}>"
@@ -53,7 +54,8 @@ def _known_fields(value: object, schema: msgspec.inspect.Type) -> object:
         case msgspec.inspect.StructType(fields=fields), dict(given):
             known = {field.encode_name: field.type for field in fields}
             for name in sorted(given.keys() - known):
-                # A misplaced comma or a missing space turns a secret into a key without a value.
+                # A misplaced comma or a missing space can turn a secret into a key without a value. So quote the key
+                # only if it has a value and looks like a field name.
                 shown = f" {name!r}" if given[name] is not None and _FIELD_NAME.fullmatch(name) else ""
                 raise msgspec.ValidationError(f"unsupported field{shown} (supported: {', '.join(known)})")
             return {name: _known_fields(item, known[name]) for name, item in given.items() if item is not None}
@@ -61,14 +63,18 @@ def _known_fields(value: object, schema: msgspec.inspect.Type) -> object:
 
 
 class Extension(Section):
-    """Data for other programs."""
+    """An entry of ``extensions``, which holds data for other programs."""
 
     name: str = ""
     extension: Any = None
 
 
 class Config(Section):
-    """One file. An entry is validated when it is used, so that a mistake in one context does not affect the others."""
+    """The top level of one kubeconfig file.
+
+    Clusters, contexts and users are validated only when they are used, so that a mistake in one context does not affect
+    the other contexts.
+    """
 
     api_version: str = msgspec.field(name="apiVersion", default="")
     kind: str = ""
@@ -76,7 +82,7 @@ class Config(Section):
     clusters: list[dict[str, Any]] = []
     contexts: list[dict[str, Any]] = []
     users: list[dict[str, Any]] = []
-    preferences: dict[str, Any] = {}  # for kubectl's output
+    preferences: dict[str, Any] = {}  # accepted but unused, because it only affects kubectl's output
     extensions: list[Extension] = []
 
     def __post_init__(self) -> None:
@@ -89,7 +95,7 @@ class Config(Section):
 
 
 class Context(Section):
-    """A cluster, a user, and the value of `Client.namespace`."""
+    """A context, which names a cluster, a user, and the namespace that `Client.namespace` returns."""
 
     cluster: str = ""
     user: str = ""
@@ -98,7 +104,7 @@ class Context(Section):
 
 
 class Cluster(Section):
-    """How to reach and verify a server."""
+    """The settings for connecting to a server and verifying its certificate."""
 
     server: str = ""
     tls_server_name: str = ""
@@ -126,7 +132,7 @@ class ExecEnvVar(Section):
 
 
 class ExecConfig(Section, rename="camel"):
-    """A credential plugin."""
+    """The configuration of a credential plugin (``user.exec``)."""
 
     api_version: str = ""
     command: str = ""
@@ -148,7 +154,7 @@ class ExecConfig(Section, rename="camel"):
 
 
 class AuthProvider(Section):
-    """The predecessor of credential plugins."""
+    """The ``auth-provider`` of a user. Auth providers are the predecessor of credential plugins."""
 
     name: str = ""
     config: dict[str, Any] = {}
@@ -159,7 +165,7 @@ class AuthProvider(Section):
 
 
 class User(Section):
-    """Credentials, and the user to impersonate with them."""
+    """The credentials of a user, and optionally another user to impersonate."""
 
     client_certificate: str = ""
     client_certificate_data: str = ""

@@ -23,10 +23,10 @@ if TYPE_CHECKING:
 
 
 class ApiClientSource:
-    """The configuration of an official `ApiClient`, with a separate connection pool.
+    """Loads the configuration of an official `ApiClient`, but does not share that client's connection pool.
 
-    Only the certificate files that it names are read again, because the source of the other settings is unknown. The
-    token is refreshed by the configuration's own hook.
+    A reload reads only the certificate files again, because we do not know where the other settings came from. The
+    token is refreshed by the refresh hook of the official configuration.
     """
 
     def __init__(self, api_client: ApiClient) -> None:
@@ -42,7 +42,8 @@ class ApiClientSource:
     def load(self, previous: Endpoint | None = None, failure: InformersError | None = None) -> Endpoint:
         """See `EndpointSource.load`."""
         official: Any = self._configuration
-        url, _ = split_url(official.host, "host")  # a host without a scheme would get the token in clear text
+        # `split_url` rejects a host without a scheme, to which the token would be sent in clear text.
+        url, _ = split_url(official.host, "host")
         server = Server(
             url,
             _certificates(official),
@@ -55,7 +56,8 @@ class ApiClientSource:
         return replace(make_endpoint(server, None, previous, failure), headers=self._authorization)
 
     def _authorization(self) -> Mapping[str, str]:
-        # The hook changes the configuration in place, and may take long to refresh the token.
+        # `auth_settings` calls the refresh hook, which changes the configuration in place, so it needs the lock. A
+        # refresh can be slow, so an urgent request uses the previous headers instead of waiting for the lock.
         last = self._last_headers
         if not self._lock.acquire(blocking=last is None or not is_urgent()):
             return last or {}
@@ -75,7 +77,7 @@ def _proxy(configuration: Any, url: str) -> Proxy | None:
     proxy = Proxy.parse(address if "://" in address else f"http://{address}", "proxy")
     if is_exempt(url, configuration.no_proxy or ""):
         return None
-    context = getattr(configuration, "proxy_ssl_context", None)  # new in release 37
+    context = getattr(configuration, "proxy_ssl_context", None)  # new in release 37 of the official client
     return replace(proxy, extra_headers=configuration.proxy_headers or {}, tls_context=context)
 
 
@@ -85,6 +87,7 @@ def _certificates(configuration: Any) -> Certificates:
         return Certificates()
     files = (configuration.ssl_ca_cert, configuration.cert_file, configuration.key_file)
     authority, client, key = (read_file(file) if file else None for file in files)
-    if authority is None and (data := getattr(configuration, "ca_cert_data", None)):  # new in release 37
+    # `ca_cert_data` is new in release 37 of the official client.
+    if authority is None and (data := getattr(configuration, "ca_cert_data", None)):
         return Certificates(data, client, key)
     return Certificates.from_pem(authority, client, key)

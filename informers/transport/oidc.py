@@ -1,7 +1,7 @@
 """The ``oidc`` auth provider of a kubeconfig: an ID token, and the refresh token that renews it.
 
-It is the only auth provider that kubectl still has. Reference: OpenID Connect Core 1.0, section 12. Errors never quote
-a response of the issuer, which may repeat the tokens.
+This is the only auth provider that kubectl still supports. Reference: OpenID Connect Core 1.0, section 12. Error
+messages never quote a response from the issuer, because the response may contain the tokens.
 """
 
 from __future__ import annotations
@@ -36,10 +36,13 @@ class OidcConfig(Section):
     refresh_token: str = ""
     idp_certificate_authority: str = ""
     idp_certificate_authority_data: str = ""
-    extra_scopes: str = ""  # for the program that logs in; a refresh keeps the scopes
+    extra_scopes: str = ""  # only the program that logs in uses this field; a refresh keeps the existing scopes
 
     def seconds_left(self, now: float) -> float:
-        """Return how long the ID token can be used after `now`, in epoch seconds. Raises ConfigError."""
+        """Return for how many seconds after the Unix time `now` the ID token can be used.
+
+        Raises ConfigError if the token is not a JSON web token.
+        """
         if not self.id_token:
             return 0.0
         try:
@@ -62,7 +65,7 @@ def refresh_tokens(config: OidcConfig, authority: bytes | None) -> dict[str, str
     form = {"grant_type": "refresh_token", "refresh_token": config.refresh_token}
     login = Login(quote_plus(config.client_id), quote_plus(config.client_secret))
     status, tokens = _request(endpoint, certificates, form, login)
-    if status != 200:  # some issuers want the login in the form (RFC 6749, section 2.3.1)
+    if status != 200:  # some issuers expect the client's credentials in the form instead (RFC 6749, section 2.3.1)
         form["client_id"] = config.client_id
         if config.client_secret:
             form["client_secret"] = config.client_secret
@@ -75,7 +78,10 @@ def refresh_tokens(config: OidcConfig, authority: bytes | None) -> dict[str, str
 def _request(
     url: str, certificates: Certificates, form: dict[str, str] | None = None, login: Login | None = None
 ) -> tuple[int, dict[str, Any]]:
-    """Send a GET, or a POST of `form`. Return the status, and the JSON object of a successful response."""
+    """Send a GET request, or a POST request if `form` is given.
+
+    Return the status and the JSON object in the response. The object is empty unless the status is 200.
+    """
     address, _ = split_url(url, "oidc: token_endpoint")
     method, body = ("POST", urlencode(form).encode()) if form else ("GET", None)
     headers = {"Accept-Encoding": "identity", "User-Agent": "pysedna informers"}

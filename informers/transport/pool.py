@@ -27,8 +27,8 @@ class Pool:
         if server.proxy is not None and self._dialer.is_forwarded:
             self._prefix = f"http://{address.authority}{address.path}"
             self._headers |= server.proxy.headers
-        # Urgent requests have their own connections. Other requests leave connections idle for long, and a load
-        # balancer may drop those silently, so that each costs a whole timeout.
+        # Urgent requests have their own connections. Other requests can leave connections idle for a long time, and a
+        # load balancer may silently drop those. An urgent request would lose a whole timeout on each dead connection.
         self._idle, self._idle_for_urgent = _IdleConnections(), _IdleConnections()
         after_fork(self, Pool.reset)
 
@@ -42,18 +42,19 @@ class Pool:
         *,
         is_stream: bool = False,
     ) -> Response:
-        """Send a request for a path with its query, and wait for the headers of the response.
+        """Send a request, and wait for the headers of the response. `target` is the path with its query.
 
         The caller has to release or close the response. Nothing is retried, and no redirect is followed.
 
-        :param is_stream: the response lasts long, so that its connection is lost to other requests
+        :param is_stream: the response is long-lived, like a watch, so its connection will not return to the pool
         """
         given = dict(headers)
         defaults = [header for header in self._headers.items() if header[0] not in given]
         request = encode_request(method, self._prefix + target, [*defaults, *headers], body)
         exchange.remaining()
         idle = self._idle_for_urgent if is_urgent() else self._idle
-        # A new connection costs two more round trips. A watch of a Lease can afford them, but the next renewal cannot.
+        # An urgent stream, such as the watch of a Lease, opens a new connection. That leaves the idle connection for
+        # the next renewal of the Lease, which cannot afford the two extra round trips of connecting.
         connection = None if is_stream and is_urgent() else idle.take()
         connection = connection or self._dialer.connect(exchange)
         try:
@@ -69,7 +70,10 @@ class Pool:
             raise
 
     def drop_idle(self) -> None:
-        """Like `reset`, but keep the connections of urgent requests, which never stay idle for long."""
+        """Use new connections for requests that are not urgent.
+
+        Unlike `reset`, this method keeps the connections of urgent requests, which never stay idle for long.
+        """
         old, self._idle = self._idle, _IdleConnections()
         old.close()
 
@@ -87,12 +91,15 @@ class Pool:
 
 
 class _IdleConnections:
-    """A stack, so that the connection that was used last is used next. It has no lock that a fork could leave held."""
+    """A stack of idle connections, so that the most recently used connection is reused first.
+
+    The stack uses no lock, because a lock that is held during a fork would stay locked in the child process.
+    """
 
     def __init__(self) -> None:
         self._connections: list[Connection] = []
         self._capacity = _MAX_IDLE
-        weakref.finalize(self, _trim, self._connections, 0)  # for a client that is never closed
+        weakref.finalize(self, _trim, self._connections, 0)  # closes the sockets even if the client is never closed
 
     def take(self) -> Connection | None:
         """Return a connection that the server has not closed, or None."""
@@ -117,6 +124,6 @@ class _IdleConnections:
 
 def _trim(connections: list[Connection], capacity: int) -> None:
     """Close the oldest connections, until only `capacity` are left."""
-    with suppress(IndexError):  # another thread has taken the last one
+    with suppress(IndexError):  # another thread may have taken the last connection
         while len(connections) > capacity:
             connections.pop(0).close()

@@ -1,7 +1,8 @@
 """`Proxy`: an HTTP, HTTPS or SOCKS5 proxy, and the environment variables that choose one.
 
-The variables mean what they mean to kubectl (Go's package httpproxy). `urllib.request` has other rules: it prefers
-lower case, and reads $ALL_PROXY and the system's settings, but knows neither wildcards nor networks.
+The variables are interpreted as kubectl interprets them (with Go's package httpproxy). We do not use `urllib.request`,
+because its rules differ. It prefers the lower-case variables, it reads $ALL_PROXY and the system's settings, and it
+supports neither wildcards nor networks in $NO_PROXY.
 """
 
 from __future__ import annotations
@@ -26,8 +27,9 @@ _HOST_AND_PORT = re.compile(r"(\[.*\]|[^:]*):(\d*)")
 class Proxy:
     """The URL of a proxy, and the login that it requires.
 
-    :param tls_server_name: the name that the certificate of an HTTPS proxy must have, if that is not its host
-    :param extra_headers: only the official client configures these, and `tls_context`
+    :param tls_server_name: the name to expect in the certificate of an HTTPS proxy; by default the proxy's host
+    :param extra_headers: additional headers for the proxy. Like `tls_context`, they are set only when the configuration
+        comes from the official client
     """
 
     url: str
@@ -65,14 +67,17 @@ def _getenv(name: str) -> str:
 
 
 def is_exempt(url: str, no_proxy: str) -> bool:
-    """Whether a list like that of $NO_PROXY covers the server at `url`."""
+    """Return whether the server at `url` matches `no_proxy`, a list in the format of $NO_PROXY."""
     server = urlsplit(url)
     port = server.port or (443 if server.scheme == "https" else 80)
     return any(_matches(entry.strip(), server.hostname or "", port) for entry in no_proxy.lower().split(","))
 
 
 def _matches(entry: str, host: str, port: int) -> bool:
-    """Whether an entry of $NO_PROXY covers a server: ``*``, a network, or an address or domain, perhaps with a port."""
+    """Return whether one entry of $NO_PROXY matches a server.
+
+    An entry is ``*``, a network, an IP address or a domain. An address or domain may have a port.
+    """
     if entry == "*":
         return True
     if with_port := _HOST_AND_PORT.fullmatch(entry):

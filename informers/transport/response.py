@@ -11,10 +11,12 @@ from informers.transport.http11 import ResponseParser
 
 
 class Response:
-    """Waits for the status and the headers. Reading raises what `Connection.receive` and `ResponseParser.feed` raise.
+    """The response to one request. The constructor waits for the status and the headers.
 
-    :param method: that of the request, which has been passed to `connection` already
-    :param reuse: takes the connection back if it can carry another request
+    Reading raises the errors of `Connection.receive` and `ResponseParser.feed`.
+
+    :param method: the HTTP method of the request, which must already have been passed to `connection.send`
+    :param reuse: called by `release` with the connection, if the connection can carry another request
     """
 
     def __init__(
@@ -29,11 +31,11 @@ class Response:
         self.header = parser.header
         """See `ResponseParser.header`."""
         self.received_bytes = 0
-        """How much of the body has been read."""
+        """The number of body bytes that have been read."""
         self._reuse = reuse
 
     def read(self, size: int = READ_BYTES) -> list[bytes]:
-        """Wait for more of the body, and return what has arrived, up to about `size` bytes. Empty at the end."""
+        """Wait for more of the body and return it, up to about `size` bytes. Return [] at the end of the body."""
         pieces, self._pieces = self._pieces, []
         while not (count := sum(map(len, pieces))):
             if self._parser.is_complete:
@@ -51,19 +53,19 @@ class Response:
         """Return the rest of the body."""
         if self._parser.is_complete:
             return b"".join(self.read())
-        with io.BytesIO() as body:  # grows in place; joining all portions would need the memory twice
+        with io.BytesIO() as body:  # the buffer grows in place, while joining all portions would need twice the memory
             body.writelines(self)
             return body.getvalue()
 
     def release(self) -> None:
         """Return the connection to its pool if the response is complete, and close it otherwise. Call it only once."""
         if self._parser.is_complete and self._parser.keeps_alive and not self.connection.is_sending:
-            self.exchange.detach()  # first, so that a late abort cannot hit the next request on this connection
+            self.exchange.detach()  # detach first, so that a late abort cannot hit the next request on this connection
             self._reuse(self.connection)
         else:
             self.close()
 
     def close(self) -> None:
-        """Close the connection, instead of calling `release`. Idempotent."""
+        """Close the connection without returning it to its pool. Call this instead of `release`. Idempotent."""
         self.exchange.detach()
         self.connection.close()

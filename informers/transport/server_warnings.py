@@ -9,14 +9,15 @@ from functools import lru_cache
 
 _log = logging.getLogger(__name__)
 _REMEMBERED = 1024
-_MAX_LENGTH = 4096  # characters; an API server allows as many for all warnings of a response
+_MAX_LENGTH = 4096  # characters per warning; an API server has the same limit for all warnings of a response together
 _WARNING = re.compile(r'[\s,]*(?P<code>\d{3}) \S+ "(?P<text>(?:[^"\\]|\\.)*)"(?: "[^"]*")?\s*(?:,|$)')
 
 
 def parse_warnings(header: bytes) -> Iterator[str]:
-    """Yield the texts in the value of a header (RFC 7234, section 5.5), up to the first malformed one.
+    """Yield the warning texts in a Warning header (RFC 7234, section 5.5). Stop at the first malformed warning.
 
-    As in client-go, only the code 299 counts; the others come from HTTP caches. Control characters become spaces.
+    As in client-go, only warnings with the code 299 are used, because other codes come from HTTP caches. Control
+    characters are replaced by spaces.
     """
     value, position = header.decode(errors="replace"), 0
     while match := _WARNING.match(value, position):
@@ -27,7 +28,7 @@ def parse_warnings(header: bytes) -> Iterator[str]:
 
 
 def warning_logger() -> Callable[[str], None]:
-    """Return a function that logs a warning unless it is among the last 1,024 different ones."""
+    """Return a function that logs a warning, unless it repeats one of the 1,024 most recent distinct warnings."""
 
     @lru_cache(_REMEMBERED)
     def log(text: str) -> None:

@@ -16,7 +16,9 @@ _FAILURES = {2: "not allowed by its rules", 3: "network unreachable", 4: "host u
 
 
 def open_tunnel(exchange: Exchange, connection: Connection, host: str, port: int, login: Login | None) -> None:
-    """Ask the proxy at the other end of `connection` to connect us. As in Go, the proxy resolves the name of the host.
+    """Ask the SOCKS5 proxy at the other end of `connection` for a tunnel to `host` and `port`.
+
+    As in Go, the proxy resolves the host name.
 
     :raises OSError: the proxy has rejected the login or the request, or does not speak SOCKS5
     """
@@ -44,7 +46,8 @@ def open_tunnel(exchange: Exchange, connection: Connection, host: str, port: int
     _, failure, _, address_type = read(4)
     if failure:
         raise OSError(f"the SOCKS5 proxy cannot connect to the server: {_FAILURES.get(failure, f'error {failure}')}")
-    read(({_IPV4: 4, _IPV6: 16}.get(address_type) or read(1)[0]) + 2)  # the address that the proxy has bound
+    # Skip the rest of the reply, which is the address and port that the proxy has bound.
+    read(({_IPV4: 4, _IPV6: 16}.get(address_type) or read(1)[0]) + 2)
 
 
 def _address(host: str) -> bytes:

@@ -23,15 +23,15 @@ from informers.errors import ConfigError
 _SHARED_MEMORY = "/dev/shm"
 _PEM_CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----")
 _GO_CIPHERS = "@SECLEVEL=1:ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES"
-"""Go's key exchanges and ciphers for TLS 1.2, and its smallest RSA key: 1,024 bits."""
+"""The TLS 1.2 key exchanges and ciphers that Go uses. Security level 1 allows RSA keys from 1,024 bits, as Go does."""
 
 
 @dataclass(frozen=True, slots=True, repr=False)
 class Certificates:
     """The certificate authorities for the server's certificate, and the client's certificate and key.
 
-    `authority` is PEM as text or DER as bytes; the others are PEM. Without `authority`, the system's authorities are
-    used.
+    `authority` is either a string in PEM format or bytes in DER format. `client` and `key` are in PEM format. If
+    `authority` is None, the system's certificate authorities are used.
     """
 
     authority: str | bytes | None = None
@@ -40,15 +40,16 @@ class Certificates:
 
     @classmethod
     def from_pem(cls, authority: bytes | None, client: bytes | None, key: bytes | None) -> Self:
-        """Create from the contents of PEM files, whose comments may have any encoding."""
+        """Create an instance from the contents of PEM files. Comments in the files may have any encoding."""
         return cls(None if authority is None else authority.decode("ascii", "ignore"), client, key)
 
     def context(self, *, verify: bool) -> ssl.SSLContext:
         """Create a context for all connections to one server. Raises ConfigError if a certificate is invalid."""
         context = create_urllib3_context(cert_reqs=ssl.CERT_REQUIRED if verify else ssl.CERT_NONE)
         context.set_alpn_protocols(["http/1.1"])
-        # Verify as Go does, on every Python: older clusters lack extensions that RFC 5280 requires, and any certificate
-        # can be trusted, not only a root.
+        # Verify certificates as Go does, on every Python version. Strict mode is off, because the certificates of older
+        # clusters lack extensions that RFC 5280 requires. Partial chains are allowed, so that any certificate can be a
+        # trust anchor, not only a root certificate.
         context.verify_flags = context.verify_flags & ~ssl.VERIFY_X509_STRICT | ssl.VERIFY_X509_PARTIAL_CHAIN
         if self.authority is None:
             context.load_default_certs()
@@ -60,9 +61,11 @@ class Certificates:
         return context
 
     def fallback_contexts(self) -> list[ssl.SSLContext]:
-        """Create a context for each authority that shares its name with another one, as happens during a rotation.
+        """Create a separate context for each certificate authority that has the same subject as another authority.
 
-        Without key identifiers, OpenSSL checks the signature only against the first of them. Go tries them all.
+        A bundle contains such authorities during a CA rotation. If the certificates have no key identifiers, OpenSSL
+        checks the server's certificate only against the first authority with a matching subject. Go tries them all, and
+        these contexts let us do the same.
         """
         if self.authority is None:
             return []
@@ -79,7 +82,7 @@ class Certificates:
     def _load_client(self, context: ssl.SSLContext, client: bytes) -> None:
         with _as_file(client) as certificate, _as_file(self.key or client) as key:
             try:
-                context.load_cert_chain(certificate, key, password=_refuse_password)
+                context.load_cert_chain(certificate, key, password=_reject_password)
             except ssl.SSLError as error:
                 why = f" ({error.reason})" if error.reason else ""
                 message = f"client-certificate, client-key: expected a certificate and its key in PEM{why}"
@@ -102,7 +105,7 @@ def _as_file(content: bytes) -> Iterator[str]:
     The file is in shared memory if the system has it.
     """
     directory = _SHARED_MEMORY if os.access(_SHARED_MEMORY, os.W_OK) else None
-    # Not a NamedTemporaryFile: Windows cannot open one a second time.
+    # A NamedTemporaryFile would not work on Windows, where OpenSSL could not open it a second time.
     descriptor, path = tempfile.mkstemp(dir=directory)  # mode 0600
     try:
         with open(descriptor, "wb") as file:
@@ -112,6 +115,6 @@ def _as_file(content: bytes) -> Iterator[str]:
         os.unlink(path)
 
 
-def _refuse_password() -> str:
-    """Replaces OpenSSL's callback, which would prompt for the password on the terminal."""
+def _reject_password() -> str:
+    """Reject an encrypted key. Without this callback, OpenSSL would prompt for the password on the terminal."""
     raise ConfigError("client-key: encrypted keys are not supported; use a key without a password")

@@ -1,7 +1,8 @@
 """`TlsSession`: encrypts and decrypts the bytes of one connection. No I/O.
 
-An `ssl.SSLSocket` cannot run inside another one, which an HTTPS proxy requires, and it needs two system calls for each
-record of at most 16 KiB. A session in memory has neither limit. asyncio and trio use the module `ssl` in the same way.
+We do not use `ssl.SSLSocket`, for two reasons. It cannot be nested inside another TLS connection, which an HTTPS proxy
+requires. It also needs two system calls for each TLS record, and a record has at most 16 KiB. A session on memory
+buffers has neither problem. asyncio and trio use the module `ssl` in the same way.
 """
 
 from __future__ import annotations
@@ -11,12 +12,15 @@ from typing import Any, cast
 
 from urllib3.util.ssl_match_hostname import match_hostname
 
-_RECORD = 1 << 14  # the most bytes that a TLS record carries
-_PIECE = 1 << 16  # bytes that are encrypted at a time, because the buffer of a session never shrinks
+_RECORD = 1 << 14  # the maximum number of bytes in a TLS record
+_PIECE = 1 << 16  # encrypt at most this many bytes at a time, because the output buffer of a session never shrinks
 
 
 class TlsSession:
-    """The client's side of TLS. `server_name` is sent to the server, and its certificate is checked against it."""
+    """The client's side of a TLS session.
+
+    `server_name` is sent to the server, and the server's certificate is checked against this name.
+    """
 
     def __init__(self, context: ssl.SSLContext, server_name: str) -> None:
         self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
@@ -24,10 +28,12 @@ class TlsSession:
         self.is_closed = False
         """Whether the server has ended the session."""
         self.error: ssl.SSLError | None = None
-        """What has stopped `decrypt`, such as an alert of the server."""
+        """The error that has stopped `decrypt`, such as a TLS alert from the server."""
 
     def handshake(self, received: bytes) -> bool:
-        """Continue the handshake, and return whether it is complete. `encrypt` then returns the bytes to send.
+        """Continue the handshake with the received bytes, and return whether the handshake is complete.
+
+        After each call, call `encrypt` to get the handshake bytes that must be sent to the server.
 
         :raises ssl.SSLError: the handshake has failed
         """
@@ -46,7 +52,7 @@ class TlsSession:
             raise ssl.SSLError(ssl.SSL_ERROR_SSL, f"hostname mismatch: {error}") from None
 
     def encrypt(self, data: bytes) -> bytes:
-        """Return the bytes to send for `data`, preceded by the messages that TLS itself has to send."""
+        """Encrypt `data` and return the bytes to send, preceded by any pending TLS protocol messages."""
         if not data:
             return self._outgoing.read()
         encrypted = []
@@ -56,7 +62,10 @@ class TlsSession:
         return b"".join(encrypted)
 
     def decrypt(self, received: bytes) -> bytes:
-        """Return the content of all complete records. An error is kept in `error`, so that no earlier data is lost."""
+        """Decrypt the received bytes, and return the content of all complete records.
+
+        An error is stored in `error` instead of being raised, so that the data before the error is not lost.
+        """
         self._incoming.write(received)
         records = []
         try:

@@ -1,10 +1,14 @@
 """`Transport`: sends HTTP requests, each with one total deadline.
 
-Redirects are not followed. A request is retried within its deadline if the server asks for it (429,
-or 503 with Retry-After; both mean that it was not processed), unless the caller has its own backoff, as informers do.
-It is retried once if it failed with 401 or could not connect, and reloading the configuration returned other
-credentials, certificates or another address. Each attempt is reported to `on_request`. Failures below HTTP become a
-`TransportError` that names the address and says whether a write may have been applied (`error_mapping.py`).
+Redirects are not followed. A request is retried in two cases:
+
+- The server asks for a retry, with status 429 or 503 and a Retry-After header. Both mean that the request was not
+  processed. The request is then retried within its deadline, unless the caller has its own backoff, as informers do.
+- The request failed with 401 or could not connect, and reloading the configuration produced different credentials,
+  certificates or a different address. The request is then retried once.
+
+Each attempt is reported to `on_request`. A network or TLS failure becomes a `TransportError`, which names the address
+and says whether a write may have been applied (see `error_mapping.py`).
 """
 
 from __future__ import annotations
@@ -58,14 +62,14 @@ from workqueue.rate_limiters import BucketRateLimiter
 _log = logging.getLogger(__name__)
 _MAX_ATTEMPTS = 10
 _MIN_RETRY_WAIT = 0.1
-_LONGEST_RETRY_WAIT = 86_400.0  # one day; a header may ask for any time
+_LONGEST_RETRY_WAIT = 86_400.0  # one day; the limit is needed because Retry-After can ask for any delay
 _CANCELLATION_POLL = 0.25
 _LONGEST_ERROR_PAGE = 65_536
 
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """An HTTP request. Verb, resource and key are for messages."""
+    """An HTTP request. `verb`, `resource` and `key` describe the request in errors and traces, and are not sent."""
 
     method: str
     path: str
@@ -76,7 +80,10 @@ class Call:
     body: bytes | None = field(default=None, repr=False)
     headers: Mapping[str, str] | None = field(default=None, repr=False)
     upgrade: bool = False
-    """Opens a WebSocket, which runs a command although the method is GET. The query may hold secrets."""
+    """Whether the request opens a WebSocket to run a command.
+
+    Such a request counts as a write although its method is GET, and its query may contain secrets.
+    """
 
     @property
     def is_write(self) -> bool:
@@ -88,8 +95,8 @@ class Call:
 class RequestTrace:
     """One attempt of a request, for `on_request`. Never contains headers, bodies or credentials.
 
-    `seconds` is the time from connecting until the response was read (for a watch: until its headers were
-    read). `status` is None if there was no response; `error` then says why. `attempt` counts from 1 within one call.
+    `seconds` is the time from connecting until the response was read. For a watch, it ends when the headers were read.
+    If there was no response, `status` is None and `error` says why. `attempt` counts from 1 within one call.
     `received_bytes` is the size of the body before it is decompressed.
     """
 
@@ -107,7 +114,10 @@ class RequestTrace:
 
 
 class Transport:
-    """Sends the requests of one client. Thread-safe. The constructor loads the configuration and raises ConfigError."""
+    """Sends the requests of one client. Thread-safe.
+
+    The constructor loads the configuration, and raises ConfigError if that fails.
+    """
 
     def __init__(
         self,
@@ -134,7 +144,7 @@ class Transport:
         self._condition = threading.Condition()
         self._in_flight: set[Exchange] = set()
         self._closed = False
-        self._thread_local = threading.local()  # its `cancellation` applies to the requests of this thread
+        self._thread_local = threading.local()  # holds the `cancellation` that `cancel_scope` has set for each thread
         after_fork(self, Transport._after_fork)
 
     def _after_fork(self) -> None:
@@ -148,7 +158,7 @@ class Transport:
 
     @property
     def namespace(self) -> str:
-        """The namespace that the configuration names, or else "default"."""
+        """The namespace from the configuration, or "default" if the configuration has none."""
         return self._credentials.endpoint.namespace or "default"
 
     def call(self, call: Call, timeout: float | None) -> bytes:
@@ -179,7 +189,8 @@ class Transport:
     def cancel_scope(self, cancellation: Cancellation) -> Iterator[None]:
         """Let `cancellation` abort the requests that this thread makes inside the block.
 
-        They are not retried when the server is overloaded: the caller must back off, at least for `retry_after`.
+        These requests are not retried when the server is overloaded. The caller must back off itself, for at least the
+        `retry_after` of the error.
         """
         self._thread_local.cancellation = cancellation
         try:
@@ -192,7 +203,7 @@ class Transport:
         return found
 
     def failure(self, raised: Exception, exchange: Exchange, call: Call) -> InformersError:
-        """Return the error for `raised`, the exception that ended an exchange."""
+        """Translate `raised`, the exception that ended an exchange, into the error to raise to the caller."""
         if self._closed:
             return ClientClosed(f"the client of {self.server} was closed during {call.method} {call.path}")
         return translate(raised, exchange, self.server, call.verb, call.resource, call.key, is_write=call.is_write)
@@ -259,7 +270,7 @@ class Transport:
             self._pause(wait)
 
     def _pause(self, seconds: float) -> None:
-        """Wait. Raises if the client is closed or the request is cancelled meanwhile."""
+        """Wait for `seconds`. Raise an error if the client is closed or the request is cancelled in the meantime."""
         cancellation = self._cancellation()
         with self._condition:
             until = self._clock.now() + seconds
@@ -307,7 +318,7 @@ class Transport:
             body = b"" if response.status == 101 else self._read(call, response)
             if 200 <= response.status < 300 and not stream:
                 return body
-            raise _refusal(endpoint, call, response, body, self.server)
+            raise _rejection(endpoint, call, response, body, self.server)
         except InformersError as raised:
             error = raised
             raise
@@ -324,9 +335,9 @@ class Transport:
                     self._in_flight.discard(exchange)
             status, received = (None, 0) if response is None else (response.status, response.received_bytes)
             if span:
-                span.end(status, error)  # for a watch, when its headers have arrived
+                span.end(status, error)  # the span of a watch ends here too, as soon as the headers have arrived
             self._trace(call, endpoint.server + target, attempt, time.monotonic() - started, status, error, received)
-            error = None  # its traceback refers to this frame, and so to the response
+            error = None  # break the cycle between the error's traceback and this frame, which keeps the response alive
 
     def _headers_for(self, endpoint: Endpoint, call: Call) -> list[tuple[str, str]]:
         encoding = "identity" if endpoint.settings and endpoint.settings.disable_compression else "gzip"
@@ -335,7 +346,10 @@ class Transport:
         return [*headers.items(), *(impersonation.headers() if impersonation else ())]
 
     def _read(self, call: Call, response: Response) -> bytes:
-        """Return the body. The start of a compressed list is decompressed while the server still encodes the rest."""
+        """Read and return the response body.
+
+        A compressed body is decompressed as it arrives, while the server is still encoding the rest of a large list.
+        """
         if not is_gzip(response.header("Content-Encoding")):
             return response.read_all()
         try:
@@ -391,9 +405,10 @@ class Transport:
 
 
 def _encode_query(call: Call) -> str:
-    """Return the query of a call. Writes repeat the same few queries, so those are cached."""
+    """Return the URL-encoded query of a call. Writes repeat the same few queries, so their encoding is cached."""
     query = call.query or {}
-    is_repeated = call.body is not None and call.verb != "raw"  # the query of a command may hold secrets
+    # An exec request has no body, so its query, which may contain secrets, is never cached.
+    is_repeated = call.body is not None and call.verb != "raw"
     return _encode_cached(tuple(query.items())) if is_repeated else urlencode(query, doseq=True)
 
 
@@ -405,8 +420,9 @@ def _left(deadline: float | None) -> float | None:
 
 
 def _retry_after_delay(error: ApiError, attempt: int, deadline: float | None) -> float | None:
-    """Return the seconds to wait before a retry that the server asked for; None if it did not, or if the deadline is
-    earlier.
+    """Return the seconds to wait before a retry that the server asked for.
+
+    Return None if the server did not ask for a retry, if no attempts are left, or if the wait would pass the deadline.
     """
     if error.status not in (429, 503) or error.retry_after is None or attempt >= _MAX_ATTEMPTS:
         return None
@@ -416,7 +432,10 @@ def _retry_after_delay(error: ApiError, attempt: int, deadline: float | None) ->
 
 
 def _redact_response(endpoint: Endpoint, call: Call, text: str) -> str:
-    """Return text from a response without secrets. Admission may quote the object of a write, a proxy any header."""
+    """Remove secrets from text that came from a response.
+
+    An admission controller may quote the object that was written, and a proxy may quote any request header.
+    """
     headers = {**endpoint.headers(), **(call.headers or {})}
     tokens = [value.rpartition(" ")[2] for name, value in headers.items() if name.lower() == "authorization"]
     if call.is_write and is_secret_path(call.path):
@@ -424,7 +443,7 @@ def _redact_response(endpoint: Endpoint, call: Call, text: str) -> str:
     return redact(text, tokens)
 
 
-def _refusal(endpoint: Endpoint, call: Call, response: Response, body: bytes, server: str) -> RequestError:
+def _rejection(endpoint: Endpoint, call: Call, response: Response, body: bytes, server: str) -> RequestError:
     """Return the error for an unsuccessful response."""
     status = response.status
     if status < 400:
@@ -432,12 +451,12 @@ def _refusal(endpoint: Endpoint, call: Call, response: Response, body: bytes, se
         error.verb, error.resource, error.key, error.maybe_applied = call.verb, call.resource, call.key, call.is_write
         return error
     retry_after = _retry_after(response.header("Retry-After"), time.time())
-    refused = status < 500 or (status == 503 and retry_after is not None)
+    rejected = status < 500 or (status == 503 and retry_after is not None)
     return ApiError.from_status(
         _status_body(body, status, response.reason, partial(_redact_response, endpoint, call)),
         http_status=status,
         retry_after=retry_after,
-        maybe_applied=call.is_write and not refused,
+        maybe_applied=call.is_write and not rejected,
         verb=call.verb,
         resource=call.resource,
         key=call.key,
@@ -445,9 +464,9 @@ def _refusal(endpoint: Endpoint, call: Call, response: Response, body: bytes, se
 
 
 def _retry_after(header: str, now: float) -> float | None:
-    """Parse a Retry-After header: seconds, or an HTTP date (RFC 9110, section 10.2.3). None if missing or invalid.
+    """Return the seconds to wait according to a Retry-After header, or None if the header is missing or invalid.
 
-    `now` is in epoch seconds.
+    The header contains either seconds or an HTTP date (RFC 9110, section 10.2.3). `now` is the current Unix time.
     """
     if header.isdecimal() and header.isascii():
         return min(float(header), _LONGEST_RETRY_WAIT)

@@ -1,7 +1,8 @@
 """`urgent`: marks requests that must not wait behind the other requests of their client, such as those for a Lease.
 
-They bypass the client's rate limit, use their own connections, and do not wait while credentials that may still be
-valid are renewed. controller-runtime gives leader election a separate client for the same purpose.
+Urgent requests bypass the client's rate limit and use their own connections. While credentials are being renewed, they
+do not wait but use the old credentials, which may still be valid. controller-runtime gives leader election a separate
+client for the same purpose.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ _urgent = ContextVar("urgent", default=False)
 
 @contextmanager
 def urgent() -> Iterator[None]:
-    """Mark the requests that this thread makes inside the block, discovery included."""
+    """Mark all requests that this thread makes inside the block as urgent, including discovery requests."""
     token = _urgent.set(True)
     try:
         yield
@@ -24,5 +25,5 @@ def urgent() -> Iterator[None]:
 
 
 def is_urgent() -> bool:
-    """Whether this thread is inside `urgent`."""
+    """Return whether this thread is inside an `urgent` block."""
     return _urgent.get()

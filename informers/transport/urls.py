@@ -1,6 +1,6 @@
 """`split_url`: validates the URL of a server or proxy, and separates it from the password that it may contain.
 
-Only URLs without a password are passed on, so no message can show one.
+The rest of the library sees only URLs without a password, so no message can reveal the password.
 """
 
 from __future__ import annotations
@@ -31,12 +31,16 @@ class Login:
 
 
 def split_url(url: str, setting: str, schemes: Sequence[str] = ("http", "https")) -> tuple[str, Login | None]:
-    """Return the scheme, host, port and path of `url`, and its login. Raises a ConfigError that names `setting`."""
-    with suppress(ValueError):  # its message quotes the URL
+    """Return `url` reduced to its scheme, host, port and path, and the login that it contained, if any.
+
+    If the URL is invalid, raise a ConfigError that names `setting`.
+    """
+    with suppress(ValueError):  # the message of a ValueError would quote the URL, including its password
         parts = urlsplit(url)
         login, _, address = parts.netloc.rpartition("@")
         bare = f"{parts.scheme}://{address}{parts.path.rstrip('/')}"
-        # An @ after the host ends a password with an unescaped /, ? or #.
+        # Reject a URL with an "@" after the host. It means that the password contains an unescaped "/", "?" or "#", so
+        # parts of the password were parsed as the host and the path.
         if parts.scheme in schemes and parse_url(bare).host and url.count("@") == parts.netloc.count("@"):
             username, _, password = (unquote(part, errors="surrogateescape") for part in login.partition(":"))
             return bare, Login(username, password) if login else None
