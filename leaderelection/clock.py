@@ -1,7 +1,8 @@
-"""`BootClock`: keeps running while the machine is suspended, so a leader that wakes up notices that its lease expired.
+"""`BootClock`: a clock that keeps running while the machine is suspended.
 
-The timeout of a wait does not include the time for which the machine is suspended. So wait in short steps
-(`WAKE_INTERVAL`), and read the clock after each.
+With this clock, a leader notices that its lease has expired when the machine resumes. However, the timeout of a wait
+still does not include the time for which the machine is suspended. So callers must wait in short steps of at most
+`WAKE_INTERVAL`, and read the clock after each step.
 """
 
 from __future__ import annotations
@@ -23,9 +24,10 @@ def _now() -> float:
 
 
 class BootClock(MonotonicClock):
-    """Uses `CLOCK_BOOTTIME` on Linux, `CLOCK_MONOTONIC` on macOS, and `time.monotonic` on Windows.
+    """A monotonic clock that includes the time for which the machine was suspended.
 
-    On macOS, `time.monotonic` reads another clock, which stops during sleep.
+    The clock uses `CLOCK_BOOTTIME` on Linux, `CLOCK_MONOTONIC` on macOS, and `time.monotonic` on Windows. On macOS,
+    `time.monotonic` is not suitable, because it reads a different clock, which stops while the machine sleeps.
     """
 
     now = staticmethod(_now)

@@ -1,14 +1,16 @@
 """`Config`: the durations of leader election, and the safety margins that follow from them.
 
-Let L be the lease duration as it is stored (whole seconds), D the renew deadline, R the retry period, J the jitter, and
-every clock run at a rate within [1 - drift, 1 + drift] of real time. A leader stops D after it *sent* its last
-acknowledged renewal; a standby waits L after it *saw* the last change. So the terms of two leaders never overlap if
+Let L be the lease duration as it is stored (in whole seconds), D the renew deadline, R the retry period and J the
+jitter. Assume that every clock runs at between 1 - drift and 1 + drift times the rate of real time. A leader stops D
+seconds after it *sent* its last acknowledged renewal. A standby waits L seconds after it *saw* the last change of the
+Lease. So the terms of two leaders never overlap if
 
     margin = L / (1 + drift) - D / (1 - drift) - stall - exit_time >= 0
 
-and otherwise they overlap by at most -margin. `stall` is the longest pause of the process around the deadline (garbage
-collection, a paused VM, starvation), `exit_time` how long the worker's effects continue after it was asked to stop.
-`stall` has no bound in general: only fencing rules out that a leader acts after a pause.
+If the margin is negative, two terms overlap by at most -margin seconds. `stall` is the longest pause of the process
+around its deadline, caused for example by garbage collection, a paused VM or CPU starvation. `exit_time` is how long
+the worker's effects continue after the worker was asked to stop. In general, `stall` has no upper bound, so only
+fencing can guarantee that a former leader does not act after a pause.
 """
 
 from __future__ import annotations
@@ -25,18 +27,24 @@ _MAX_LEASE_DURATION = 2**31 - 1  # an int32 in the API
 @checked
 @dataclass(frozen=True)
 class Config:
-    """The durations of leader election in seconds. The defaults are client-go's. An elector calls `validate`."""
+    """The durations of leader election, in seconds.
+
+    The defaults are the same as in client-go. An elector calls `validate` when it is created.
+    """
 
     lease_duration: float = 15.0
-    """How long other candidates wait after the last change that they saw. Whole seconds, as stored in the Lease."""
+    """How long other candidates wait to take over after they last saw the Lease change. Must be whole seconds."""
     renew_deadline: float = 10.0
-    """How long a leader continues after it sent its last acknowledged renewal."""
+    """How long a leader continues to lead after it sent its last acknowledged renewal."""
     retry_period: float = 2.0
-    """The time from the start of one attempt to acquire or renew to the next."""
+    """The time between the starts of two consecutive attempts to acquire or renew the lease."""
     request_timeout: float | None = None
-    """The timeout of one request. None: (renew_deadline - retry_period) / 2, so that a second attempt fits."""
+    """The timeout of one request to the lock.
+
+    None means (renew_deadline - retry_period) / 2, which leaves time for a second attempt before the renew deadline.
+    """
     jitter: float = 1.2
-    """Candidates wait up to this many more retry periods, chosen at random, so that they do not all try at once."""
+    """Candidates wait a random extra time of up to this many retry periods, so that they do not all try at once."""
 
     @property
     def attempt_timeout(self) -> float:
@@ -51,9 +59,9 @@ class Config:
         return math.floor(self.lease_duration)
 
     def validate(self) -> None:
-        """Check the durations, as client-go's `NewLeaderElector` does with its own.
+        """Check that the durations are valid and consistent, similar to client-go's `NewLeaderElector`.
 
-        :raises ElectionConfigError: a rule is broken; the message names it and the values
+        :raises ElectionConfigError: a duration is invalid. The message names the violated rule and the values
         """
         for name in ("lease_duration", "renew_deadline", "retry_period"):
             value = getattr(self, name)
@@ -98,7 +106,9 @@ class Config:
         return ordered and self.margin(drift=drift, stall=stall, exit_time=exit_time) >= 0
 
     def margin(self, *, drift: float = 0.0, stall: float = 0.0, exit_time: float = 0.0) -> float:
-        """Return the seconds between the end of one leader and the start of the next (see the module for the formula).
+        """Return the worst-case number of seconds between the end of one leader and the start of the next.
+
+        The docstring of `leaderelection.config` gives the formula.
 
         :param drift: the largest relative error of any clock's rate, at least 0 and below 1
         :param stall: the longest pause of the process around its deadline, in seconds
@@ -121,8 +131,9 @@ class Config:
     def max_failover(self, *, drift: float = 0.0, latency: float = 0.0) -> float:
         """Return the maximum time from a crashed leader's last write until a standby leads, if the API server responds.
 
-        L / (1 - drift) + 2 R (1 + J) / (1 - drift) + 3 latency: the wait, one poll before and one after it, and three
-        requests that take `latency` each.
+        The result is L / (1 - drift) + 2 R (1 + J) / (1 - drift) + 3 latency, where L is the lease duration, R the
+        retry period and J the jitter. The first term is the wait for the lease to expire. The second term covers one
+        polling interval before that wait and one after it. The third term covers three requests.
 
         :param drift: the largest relative error of any clock's rate, at least 0 and below 1
         :param latency: seconds that a request takes at most

@@ -1,26 +1,28 @@
 """The rules of leader election as a pure state machine: what to write to the lock, and whether this process leads.
 
-An *attempt* is a few requests to the lock. The caller sends them and reports what happened:
+A *term* is the period during which one process leads. An *attempt* to acquire or renew the lock consists of a few
+requests. The caller sends the requests, and reports the results to the state machine (the *core*):
 
-    core.campaign()                            become a candidate; call it again after each term
-    write = core.begin(now, wall)              the renewal to write at once, or None: read first
-    write = core.on_read(record, now, wall)    after a read: the write to send now, or None
-    core.on_write(write, now)                  just before a write is sent
-    core.on_write_response(record, now)        after it succeeded; a failed write needs no report
+    core.campaign()                            become a candidate; call this again after each term
+    write = core.begin(now, wall)              returns a renewal to send at once, or None if a read must come first
+    write = core.on_read(record, now, wall)    call after a read; returns the write to send now, or None
+    core.on_write(write, now)                  call just before sending a write
+    core.on_write_response(record, now)        call after a write succeeded; a failed write needs no report
 
-Why it is safe:
+These rules make the election safe:
 
 - A leader's deadline counts from when its last acknowledged write was *sent*. The term ends at the deadline.
-- A standby waits for the lease duration that the *holder* has written, on its own clock, since it saw the record change
-  (its uid and resourceVersion or any other field). Times in the record are informational and never compared with a
-  clock.
-- Each write names the version that it replaces, so only one standby can win.
-- A record counts as ours only if its renew time was written by this core. So another process with the same identity is
-  recognized as another one, and a write whose response was lost is recognized as ours.
+- A standby takes over only after it has seen the record unchanged for the lease duration that the *holder* wrote. The
+  standby measures that time on its own clock. A change of the uid, the resourceVersion or any other field restarts the
+  wait. The timestamps in the record are informational, and are never compared with a clock.
+- Each write specifies the version that it replaces, so only one standby can win.
+- A record counts as ours only if this core wrote its renew time. So the core can tell itself apart from another process
+  with the same identity, and it recognizes its own write even if the response was lost.
 - A leader that sees another holder stops at once.
-- A missing Lease may have been deleted while its leader is still active. So creating it does not start a term: like any
-  other candidate, the creator must see the new record unchanged for one lease duration before it acquires the lock.
-  Only a leader whose Lease was deleted creates it again and continues, if that succeeds before its deadline.
+- If the Lease is missing, it may have been deleted while its leader is still active. So creating the Lease does not
+  start a term. Like any other candidate, the creator must see the new record unchanged for one lease duration before it
+  acquires the lock. The exception is a leader whose Lease was deleted: it creates the Lease again, and continues to
+  lead if the creation succeeds before its deadline.
 """
 
 from __future__ import annotations
@@ -38,7 +40,7 @@ _REMEMBERED_WRITES = 16
 
 
 class Version(NamedTuple):
-    """Identifies one state of the lock; changes with every write and when the lock is re-created."""
+    """The version of the stored record. It changes with every write, and when the lock is re-created."""
 
     uid: str
     resource_version: str
@@ -49,25 +51,26 @@ _NO_VERSION = Version("", "")
 
 @dataclass(frozen=True, slots=True)
 class Record:
-    """The contents of the lock. Times are microseconds since 1970 by the writer's wall clock, for people to read.
+    """The election record, which is the contents of the lock.
 
-    Raises TypeError or ValueError for invalid values, since locks can be implemented by users.
+    Times are microseconds since 1970 on the writer's wall clock, and are only informational. Because users can
+    implement their own locks, the constructor checks the values, and raises TypeError or ValueError if one is invalid.
     """
 
     holder: str = ""
     """The identity of the leader; empty if the lock was released."""
     lease_duration: int | None = None
-    """Whole seconds, above 0, that others wait after a change; None if the writer did not set it."""
+    """How many whole seconds (at least 1) other candidates wait after a change, or None if the field is not set."""
     acquire_time: int | None = None
     renew_time: int | None = None
     transitions: int = 0
     """The number of the term; each new leader increments it."""
     version: Version = _NO_VERSION
-    """Set by the lock; empty in a record to write."""
+    """The version of the stored record, which the lock fills in. It is empty in a record that is yet to be written."""
     origin: object = field(default=None, compare=False, repr=False)
-    """Private to the lock, which gets it back when this record is replaced."""
+    """Private data that the lock attaches to a stored record, and gets back with the record that replaces it."""
     table: Mapping[str, str] = field(default_factory=dict, hash=False)
-    """The entries that sharded replicas write, by name; empty in leader election."""
+    """The entries that sharded replicas write, keyed by name. Plain leader election leaves the table empty."""
 
     def __post_init__(self) -> None:
         if not isinstance(self.holder, str):
@@ -89,19 +92,23 @@ class Record:
 
 @dataclass(frozen=True, slots=True)
 class Patch:
-    """A change of some parts of a record. It depends only on the parts that it tests, so others may write the rest."""
+    """A conditional change of some parts of a record.
+
+    The patch applies only if the record has the expected holder and the expected table entries. Other processes can
+    write the rest of the record without causing a conflict.
+    """
 
     holder: str
     """The holder that the record must have."""
     tested: Mapping[str, str]
     """The entries that `Record.table` must have, with their values."""
     entries: Mapping[str, str | None]
-    """The entries to set, or with None to remove. An entry that is removed is also tested."""
+    """The table entries to set. A value of None removes the entry, which must then also be listed in `tested`."""
     fields: Mapping[str, Any]
     """New values for other fields of `Record`, such as "renew_time"."""
 
     def apply_to(self, record: Record) -> Record | None:
-        """Return the changed record, or None if a test fails.
+        """Return the changed record, or None if the record lacks the expected holder or an expected entry.
 
         :param record: the stored record
         """
@@ -113,26 +120,30 @@ class Patch:
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """A write to send: `patch` if there is one. Otherwise create the record, or replace exactly version `replaces`."""
+    """A write to send to the lock.
+
+    If `patch` is set, the caller sends the patch. Otherwise the caller writes `record`, either by replacing exactly the
+    version `replaces`, or by creating the lock if `replaces` is None.
+    """
 
     record: Record
     replaces: Version | None
     acquires: bool
-    """True if it starts a term."""
+    """True if this write starts a term."""
     patch: Patch | None = None
 
 
 class FencingToken(NamedTuple):
     """Identifies the term in which a leader acts.
 
-    The token of a later term is greater, also if the Lease was deleted in between. So a resource can reject any token
-    lower than the highest it has seen.
+    The token of a later term is always greater, even if the Lease was deleted in between. So a resource can reject any
+    token that is lower than the highest token it has seen.
     """
 
     resource_version: int
-    """That of the write that acquired the lease, or created it again in this term."""
+    """The Lease's resourceVersion after the write that acquired it, or that re-created it during this term."""
     term: int
-    """Starts at 1 again if the Lease was deleted and no candidate had seen it."""
+    """The number of the term. Numbering restarts at 1 if the Lease was deleted and no candidate remembers it."""
     lease_uid: str
 
 
@@ -144,14 +155,14 @@ class Term:
     deadline: float
     token: FencingToken
     record: Record
-    """The latest record that this process wrote, as far as known."""
+    """The latest record that this process wrote and knows to be stored."""
 
 
 class ElectorCore:
     """The state of one candidate. Not thread-safe.
 
-    `now` is the candidate's own clock and must not go backwards. `wall` is the wall clock in microseconds since 1970;
-    it is written to the record but never used for decisions.
+    In all methods, `now` is the time on the candidate's own clock, and must not go backwards. `wall` is the wall clock
+    time in microseconds since 1970, which is written to the record but never used for decisions.
     """
 
     def __init__(self, identity: str, config: Config) -> None:
@@ -160,9 +171,9 @@ class ElectorCore:
         self.term: Term | None = None
         """The current term as leader, or None. Its deadline may have passed unless `expire` was just called."""
         self.loss = ""
-        """Why the lease was lost in the last term; empty if it was not."""
+        """The reason why the lease was lost in the last term, or an empty string if it was not lost."""
         self.observed: Record | None = None
-        """The last record seen, kept after it was deleted."""
+        """The last record that this process saw. It is kept even if the lock is deleted."""
         self._candidate = False
         self._observed_at = 0.0
         self._gone = False
@@ -170,7 +181,7 @@ class ElectorCore:
         self._last_term_led = -1
         self._last_wall = 0
         self._last_confirmed = -1  # the renew time of the last record known to be stored while this process led
-        # By renew time: what this core sent, and when.
+        # The recent writes of this core and the times at which they were sent, keyed by the renew time in the record.
         self._writes: OrderedDict[int, tuple[Write, float]] = OrderedDict()
 
     # -- leadership --------------------------------------------------------------------------------------------------
@@ -192,14 +203,17 @@ class ElectorCore:
 
     @property
     def holder(self) -> str:
-        """The holder as last seen; empty if there is none, or if this process has only created the lock."""
+        """The holder of the lock as last seen, or an empty string if there is none.
+
+        The result is also empty if this process has created the lock but has not acquired it yet.
+        """
         seen = self.observed
         if seen is None or self._gone or (self._written_by_us(seen) and not self._written_as_holder(seen)):
             return ""
         return seen.holder
 
     def campaign(self) -> None:
-        """Become a candidate until the next term ends; call it again to compete for another one."""
+        """Become a candidate. The candidacy ends with the next term, so call this method again after each term."""
         self._candidate = True
 
     # -- attempts ----------------------------------------------------------------------------------------------------
@@ -212,9 +226,9 @@ class ElectorCore:
         return self._renewal(self.term, self.term.record, wall)
 
     def on_read(self, record: Record | None, now: float, wall: int) -> Write | None:
-        """Process the result of a read (None: there is no lock). Returns what to write now, if anything.
+        """Process the result of a read. Returns the write to send now, if any.
 
-        `now` is the time after the read.
+        `record` is None if the lock does not exist. `now` is the time after the read.
         """
         self.expire(now)
         self._observe(record, now)
@@ -227,18 +241,18 @@ class ElectorCore:
             return self._creation(wall)
         if self._confirm(record, now):
             return None
-        # If this process held the lock when it wrote the record, no other one has led since.
+        # If this process wrote the record as the holder, no other process has led since, so there is no need to wait.
         return self._acquisition(record, wall) if self._written_as_holder(record) or self._free(record, now) else None
 
     def on_write(self, write: Write, now: float) -> None:
-        """Record that a write is about to be sent. Its deadline will count from `now`."""
+        """Record that a write is about to be sent. If the write succeeds, the term's deadline will count from `now`."""
         assert write.record.renew_time is not None
         self._writes[write.record.renew_time] = (write, now)
         while len(self._writes) > _REMEMBERED_WRITES:
             self._writes.popitem(last=False)
 
     def on_write_response(self, record: Record, now: float) -> None:
-        """Process the response to a write: the record as stored."""
+        """Process the response to a write. `record` is the record as the lock stored it."""
         self.expire(now)
         self._observe(record, now)
         if self.term is None or self._still_ours(self.term, record):
@@ -248,17 +262,21 @@ class ElectorCore:
         """Return the write that releases the lock, given a `record` just read, or None if the lock is not ours."""
         if record is None or not self._written_as_holder(record):
             return None
-        # The API rejects 0. With 1, clients that do not understand an empty holder wait for a second.
+        # The API server rejects a lease duration of 0. With a duration of 1, a client that does not treat an empty
+        # holder as released waits for only one second.
         empty = replace(record, holder="", lease_duration=1, renew_time=self._stamp(wall), version=_NO_VERSION)
         return Write(empty, record.version, acquires=False)
 
     def on_release_response(self, record: Record, now: float) -> None:
-        """Process the response to a release. Earlier writes can no longer succeed, since their version was replaced."""
+        """Process the response to a release.
+
+        Earlier writes are forgotten. They can no longer succeed, because the release has changed the lock's version.
+        """
         self._observe(record, now)
         self._writes.clear()
 
     def may_hold(self) -> bool:
-        """Return True if the lock may name this process as holder: it sent a write since the last release."""
+        """Return whether this process may be the stored holder, because it has sent a write since the last release."""
         return bool(self._writes)
 
     def candidate_delay(self, random: float) -> float:
@@ -266,10 +284,11 @@ class ElectorCore:
         return self.config.retry_period * (1 + self.config.jitter * random)
 
     def next_attempt(self, planned: float, now: float, retry_after: float) -> float:
-        """Return when to make the next attempt: at `planned`, or later if the server asked to wait `retry_after` s.
+        """Return when to make the next attempt.
 
-        A leader still makes an attempt while it can be answered before the deadline, and a candidate waits for one
-        lease duration at most.
+        The result is `planned`, or a later time if the server asked the client to wait `retry_after` seconds. That
+        extra wait is limited. A leader makes its attempt early enough to get the response before its deadline, and a
+        candidate waits for one lease duration at most.
         """
         latest = now + self.config.lease_duration
         if self.term is not None:
@@ -294,7 +313,7 @@ class ElectorCore:
         return now - self._observed_at >= (record.lease_duration or self.config.stored_duration)
 
     def _as_leader(self, term: Term, record: Record | None, now: float, wall: int) -> Write | None:
-        if record is None:  # deleted: create it again in the same term, so that the leader can continue
+        if record is None:  # the lock was deleted; re-create it in the same term, so that the leader can continue
             ours = replace(term.record, origin=None)
             return replace(self._renewal(term, ours, wall), replaces=None)
         if not self._still_ours(term, record):
@@ -303,7 +322,7 @@ class ElectorCore:
         return self._renewal(term, term.record, wall)
 
     def _still_ours(self, term: Term, record: Record) -> bool:
-        """Return True if the record belongs to our term; otherwise end the term."""
+        """Return whether the record belongs to our term. If it does not, end the term."""
         if record.holder != self.identity:
             self._lose(f"{record.holder!r} holds the lock" if record.holder else "another process released the lock")
         elif not self._written_by_us(record) or record.transitions != term.number:
@@ -319,16 +338,16 @@ class ElectorCore:
         return entry is not None and entry[0].record.transitions == record.transitions
 
     def _written_as_holder(self, record: Record) -> bool:
-        """Return True if this process held the lock when it wrote `record`, and did not just create it."""
+        """Return whether this process wrote `record` as the holder, as opposed to merely creating a missing lock."""
         if record.renew_time is None or not self._written_by_us(record):
             return False
         write, _ = self._writes[record.renew_time]
         return write.replaces is not None or record.renew_time == self._last_confirmed
 
     def _confirm(self, record: Record, now: float) -> bool:
-        """Start or extend the term if this process wrote the stored `record`. Returns True if it leads.
+        """Start or extend the term if this process wrote the stored `record`. Returns True if this process leads.
 
-        The deadline counts from when the write was sent.
+        The term's deadline counts from when the write was sent.
         """
         if record.renew_time is None or not self._written_by_us(record):
             return False
@@ -340,7 +359,7 @@ class ElectorCore:
                 if record.version.uid != term.token.lease_uid:
                     term.token = token_of(record)
                 if record.renew_time >= (term.record.renew_time or 0):
-                    term.record = record  # otherwise the read was outdated
+                    term.record = record  # an older record would come from a stale read, and is ignored
                 term.deadline = max(term.deadline, deadline)
         elif self._candidate and write.acquires and record.transitions > self._last_term_led and now < deadline:
             self.loss = ""
@@ -351,7 +370,10 @@ class ElectorCore:
         return True
 
     def _creation(self, wall: int) -> Write:
-        """Return the write that creates a missing lock. It names this process as holder, so that others wait too."""
+        """Return the write that creates a missing lock.
+
+        The record names this process as the holder, so that the other candidates also wait for one lease duration.
+        """
         last = 0 if self.observed is None else self.observed.lease_duration or 0
         ours = self._claim(max(last, self.config.stored_duration), self._highest_term, wall)
         return Write(ours, None, acquires=False)
@@ -391,7 +413,7 @@ class ElectorCore:
 
 
 def version_number(version: str) -> int:
-    """Return a resourceVersion as a number, or 0 if it is not one that etcd creates."""
+    """Return a resourceVersion as a number, or 0 if it is not a decimal number of the kind that etcd generates."""
     return int(version) if version.isdecimal() and len(version) <= 20 else 0
 
 

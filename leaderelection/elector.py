@@ -1,9 +1,14 @@
 """`LeaderElector`: competes for a lock and runs a worker while it leads.
 
-It is the shell around `leaderelection.core.ElectorCore`. A candidate sends its requests from the thread in `run`. A
-leader has three threads: the renewer, which alone accesses the lock; the worker; and the one in `run`, which watches
-the deadline and never accesses the lock, so that a request that hangs cannot delay the end of the term. While another
-process leads, a candidate also watches the lock (`release_watcher`).
+The elector adds threads and I/O to the rules in `leaderelection.core.ElectorCore`. A candidate sends its requests from
+the thread that called `run`. While another process leads, the candidate also watches the lock (see `release_watcher`).
+
+A leader has three threads:
+
+- The renewer thread renews the lease. During the term, no other thread accesses the lock.
+- The worker thread runs the user's `on_started_leading`.
+- The thread that called `run` watches the deadline. It sends no requests during the term, so a request that hangs
+  cannot delay the end of the term.
 """
 
 from __future__ import annotations
@@ -50,17 +55,19 @@ _RELEASE_SPREAD = 0.25  # seconds over which candidates spread their attempts af
 
 
 class LeaderElector:
-    """Competes for a lock, and runs a worker while it holds it.
+    """Competes for a lock, and runs a worker while this process holds the lock.
 
-    The worker is `on_started_leading`: it is called on its own thread with a `Leadership` and must return soon after
-    `leadership.stop` is set. If it returns earlier, the term ends; if it raises, `run` raises `WorkerFailed` (except
-    for `NotLeading` after the lease was lost). The lock is renewed until the worker has returned and then released, so
-    no other process leads in the meantime. If the lease is *lost* (not renewed by its deadline, or another holder was
-    seen), the lock is neither renewed nor released.
+    The worker is the function `on_started_leading`. It is called on its own thread with a `Leadership`, and must return
+    soon after `leadership.stop` is set. If the worker returns earlier, the term ends. If the worker raises an
+    exception, `run` raises `WorkerFailed`, except that `NotLeading` is not an error once the lease has been lost.
 
-    The other callbacks run on the elector's threads: they must return soon, and their exceptions are logged.
+    The elector keeps renewing the lock until the worker has returned, and only then releases it, so no other process
+    leads in the meantime. The lease is *lost* if it is not renewed by its deadline, or if the elector sees another
+    holder. After that, the elector neither renews nor releases the lock.
 
-    It follows client-go's `tools/leaderelection`. In a cluster, the lock is a `LeaseLock`.
+    The other callbacks run on the elector's own threads, so they must return quickly. Their exceptions are logged.
+
+    This class follows client-go's `tools/leaderelection`. In a cluster, use a `LeaseLock` as the lock.
 
     >>> import threading
     >>> def work(leadership):
@@ -69,19 +76,21 @@ class LeaderElector:
     >>> LeaderElector(MemoryLock(), "replica-1", on_started_leading=work).run(threading.Event())
     leading
 
-    :param lock: stores the record; use only one elector per lock and identity
-    :param identity: the name of this process; must be unique for each run of it, such as host name and random digits
+    :param lock: stores the election record. Use only one elector per lock and identity
+    :param identity: the name of this process, which must be different each time the process starts. For example, use
+        the host name followed by random digits
     :param config: lease duration, renew deadline and retry period; by default 15, 10 and 2 seconds
     :param on_started_leading: the worker; called once per term
-    :param on_stopped_leading: called once after each worker that returned, before the lock is released
-    :param on_new_leader: called once per term with the identity of the leader, including this process
+    :param on_stopped_leading: called once per term, after the worker has returned and before the lock is released
+    :param on_new_leader: called once per term with the identity of the leader, even if the leader is this process
     :param on_event: called with each `ElectionEvent`
-    :param release_on_stop: release the lock when the worker has stopped; otherwise others wait until it expires
+    :param release_on_stop: whether to release the lock when the worker has stopped. If False, the other candidates wait
+        until the lease expires
     :param worker_timeout: seconds to wait for the worker to return after it was asked to stop; None waits without limit
-    :param name: name for threads, messages and the metrics' label; by default that of the lock
-    :param clock: measures the deadlines; by default one that keeps running while the machine is suspended
-    :param rng: source of the candidates' jitter
-    :param metrics: exports the state of the election; None disables that
+    :param name: the name used for threads, in messages and as the label of the metrics; by default ``str(lock)``
+    :param clock: measures the deadlines; by default a clock that keeps running while the machine is suspended
+    :param rng: the random number generator for the jitter between attempts
+    :param metrics: exports the state of the election; None disables metrics
     :raises ElectionConfigError: if `config`, `identity` or `worker_timeout` is invalid, see `Config.validate`
     """
 
@@ -124,23 +133,24 @@ class LeaderElector:
         self._report = Reporter(self.name, identity, on_event=on_event, on_new_leader=on_new_leader, metrics=metrics)
         self._watcher = ReleaseWatcher(lock, self.name, self._on_lock_change)
         self._core = self._core_type(identity, config)
-        self._changed = threading.Condition()  # guards the core and everything below
+        self._changed = threading.Condition()  # protects the core and the attributes below
         self._running = False
         self._attempting = False
         self._leadership: Leadership | None = None
-        # Not Thread.is_alive, which is False in Python 3.11 once `join` was interrupted.
+        # Whether the worker is running. Thread.is_alive is not reliable for this, because in Python 3.11 it returns
+        # False once `join` has been interrupted.
         self._working = False
         self._worker_error: BaseException | None = None
         self._announced = ("", -1)
         self._failed_attempts = 0
-        self._last_error = ""  # of the last attempt; empty if it succeeded
-        self._released_at = math.inf  # when to respond to a release that the watcher saw
-        self._renew_at = math.inf  # when to renew ahead of the retry period
+        self._last_error = ""  # the error of the last attempt; empty if the attempt succeeded
+        self._released_at = math.inf  # when to make an early attempt because the watcher saw a release
+        self._renew_at = math.inf  # when to renew early, before the retry period has passed
         self._set_leading(False)
         after_fork(self, LeaderElector._after_fork)
 
     def _after_fork(self) -> None:
-        """Forget the parent's term and writes, so that the child neither leads, renews nor releases."""
+        """Forget the parent process's term and writes, so that the child does not lead, renew or release the lock."""
         self._changed = threading.Condition()
         self._core = self._core_type(self.identity, self.config)
         self._working = False
@@ -160,19 +170,19 @@ class LeaderElector:
 
     @property
     def leader_since(self) -> float | None:
-        """The Unix time at which the current leader acquired the lock, by its own clock. None if that is unknown."""
+        """The Unix time at which the current leader acquired the lock, by the leader's clock, or None if unknown."""
         with self._changed:
             seen = self._core.observed if self._core.holder else None
         return None if seen is None or seen.acquire_time is None else seen.acquire_time / 1_000_000
 
     @property
     def failed_attempts(self) -> int:
-        """The number of failed attempts to read or write the lock; lost races do not count."""
+        """The number of failed attempts to read or write the lock. Conflicts with other writers are not counted."""
         return self._failed_attempts
 
     @checked
     def check(self, tolerance: float = 0.0) -> None:
-        """Health check: raise `NotRenewed` if the worker is still running although its lease has expired.
+        """Raise `NotRenewed` if the worker is still running although its lease has expired. Use this in a health check.
 
         :param tolerance: seconds to allow after the lease has expired
         :raises NotRenewed: the lease expired more than `tolerance` seconds ago
@@ -195,16 +205,18 @@ class LeaderElector:
     def run(self, stop: threading.Event) -> None:
         """Compete for the lock, then lead for one term. Blocks until the term has ended or `stop` is set.
 
-        After `stop` is set, a candidate returns within `WAKE_INTERVAL` (0.25 s) plus the time of a pending request, a
-        leader when its worker has returned. All threads that it started have ended when it returns, except for a stuck
-        worker. It may be called again. KeyboardInterrupt also stops the worker and releases the lock, and is then
-        raised, but `on_stopped_leading` is not called.
+        After `stop` is set, a candidate returns within `WAKE_INTERVAL` (0.25 s), plus the time that a request in flight
+        needs to finish. A leader returns when its worker has returned. By then, all threads that `run` started have
+        ended, except for a stuck worker. You can call `run` again after it has returned.
 
-        :param stop: set it from any thread to leave the election
-        :raises WorkerFailed: the worker raised
-        :raises WorkerStuck: the worker did not return in time, or the one of an earlier run is still running. The
-            process should exit then, since nothing else can stop the worker
-        :raises AlreadyRunning: it is running on another thread
+        On KeyboardInterrupt, the elector also stops the worker and releases the lock, and then re-raises the interrupt.
+        `on_stopped_leading` is not called in that case.
+
+        :param stop: an event that you can set from any thread to leave the election
+        :raises WorkerFailed: the worker raised an exception
+        :raises WorkerStuck: the worker did not return in time, or the worker of an earlier run is still running. The
+            process should then exit, because nothing else can stop the worker
+        :raises AlreadyRunning: `run` is already running on another thread
         """
         with self._changed:
             if self._running:
@@ -244,13 +256,13 @@ class LeaderElector:
                 seen = core.observed
             if (won := self._elected()) is not None:
                 return won
-            if seen is not None and not self._last_error:  # a server in trouble gets no further request
+            if seen is not None and not self._last_error:  # do not add a watch request while the server is failing
                 self._watcher.follow(seen.version)
             self._await_next_attempt(stop, retry_after)
         return None
 
     def _await_next_attempt(self, stop: threading.Event, retry_after: float) -> None:
-        """Wait as long as a candidate does between two attempts, or until the lock was released."""
+        """Wait until the candidate's next attempt is due, which is sooner if the leader releases the lock."""
         with self._changed:
             now = self._clock.now()
             until = self._core.next_attempt(now + self._core.candidate_delay(self._rng.random()), now, retry_after)
@@ -262,7 +274,7 @@ class LeaderElector:
                 self._clock.wait(self._changed, min(at - now, WAKE_INTERVAL))
 
     def _on_lock_change(self, record: Record) -> None:
-        """Make the next attempt soon if the lock was released, or as planned if another candidate was faster."""
+        """Schedule an early attempt if the lock was released, and cancel it if another candidate has taken the lock."""
         with self._changed:
             delay = math.inf if record.holder else _RELEASE_SPREAD * self._rng.random()
             self._released_at = self._clock.now() + delay
@@ -275,7 +287,7 @@ class LeaderElector:
 
     def _lead(self, leadership: Leadership, stop: threading.Event) -> None:
         self._attempting = True
-        # Daemons: a stuck worker must not keep the process from exiting.
+        # The threads are daemons, because a stuck worker must not keep the process from exiting.
         worker = threading.Thread(target=self._work, args=(leadership,), name=f"leader {self.name}", daemon=True)
         renewer = threading.Thread(target=self._renew, name=f"renewer {self.name}", daemon=True)
         try:
@@ -289,7 +301,7 @@ class LeaderElector:
                 self._report.event(
                     ElectionEventType.STOPPED_LEADING, leadership.number, f"{self.identity} stopped leading"
                 )
-        except BaseException:  # interrupted: the threads must still end
+        except BaseException:  # even after an interrupt, the worker and the renewer must be stopped
             leadership.stop.set()
             if worker.ident is not None:
                 self._await_worker(worker)
@@ -309,12 +321,16 @@ class LeaderElector:
         self._working, self._worker_error = True, None
         try:
             worker.start()
-        except RuntimeError:  # too many threads; an interrupt may come after the start
+        except RuntimeError:  # too many threads. An interrupt is not caught, because the worker may have started
             self._working = False
             raise
 
     def _await_worker(self, worker: threading.Thread) -> None:
-        """Wait for the worker in short steps: Python notices a Ctrl-C that comes just before a wait only after it."""
+        """Wait until the worker has returned or `worker_timeout` has passed.
+
+        The wait is split into short steps. If Ctrl-C arrives just before a wait begins, Python raises KeyboardInterrupt
+        only when that wait has ended.
+        """
         end = time.monotonic() + self._worker_timeout
         while self._working and (left := end - time.monotonic()) > 0:
             worker.join(min(left, WAKE_INTERVAL))
@@ -322,14 +338,19 @@ class LeaderElector:
             worker.join()
 
     def _supervise(self, leadership: Leadership, stop: threading.Event) -> bool:
-        """Tell the worker to stop when the term ends, and wait until it has. False if it did not return in time."""
+        """Wait until the worker has returned, and tell the worker to stop when the term ends or `stop` is set.
+
+        Returns False if the worker did not return within `worker_timeout` of being told to stop.
+        """
         give_up_at = math.inf
         stop_requested = False
         wake_at, longest_stall = math.inf, -math.inf
         while True:
             with self._core_locked() as core:
                 now = self._clock.now()
-                core.expire(now)  # first, so that a worker that ends because of the deadline has lost its lease
+                # Check the deadline first. If the worker has returned because the deadline passed, the term must be
+                # reported as lost.
+                core.expire(now)
                 if not self._working:
                     return True
                 if not stop_requested and (stop.is_set() or core.term is None):
@@ -340,7 +361,8 @@ class LeaderElector:
                     return False
                 stall = max(now - wake_at, 0.0)
                 wake_at = math.inf
-                if core.term is not None or leadership.over:  # otherwise the lease was just lost: report that first
+                # If the lease was just lost, skip the wait, so that `_core_locked` reports the loss without delay.
+                if core.term is not None or leadership.over:
                     deadline = math.inf if core.term is None else core.term.deadline
                     wake_at = min(now + WAKE_INTERVAL, give_up_at, deadline)
                     self._clock.wait(self._changed, wake_at - now)
@@ -380,14 +402,14 @@ class LeaderElector:
             self._attempting = False
             self._changed.notify_all()
         if renewer.ident is not None:
-            renewer.join()  # a pending request ends with its timeout
+            renewer.join()  # a request in flight delays this by its timeout at most
 
     # -- requests to the lock ----------------------------------------------------------------------------------------
 
     def _attempt(self) -> float:
         """Make one attempt to acquire or renew the lock, and update the core.
 
-        Returns the seconds that the server asked to wait, usually 0. Errors are reported.
+        Returns the seconds that the server asked us to wait, usually 0. Errors are reported instead of being raised.
         """
         try:
             with self._core_locked() as core:
@@ -413,7 +435,7 @@ class LeaderElector:
         return 0.0
 
     def _on_failure(self, error: Exception) -> float:
-        """Report a failed attempt, and return the seconds that the server asked to wait."""
+        """Report a failed attempt, and return the seconds that the server asked us to wait."""
         if isinstance(error, LockConflict):
             self._on_conflict(error)
             return 0.0
@@ -447,13 +469,13 @@ class LeaderElector:
         return self._lock.update(write.record, write.replaces, timeout)
 
     def _require_record(self, answer: object) -> Record:
-        """Return `answer` if it is a record; raises `LockError` otherwise."""
+        """Return `answer` if it is a `Record`, and raise `LockError` otherwise."""
         if not isinstance(answer, Record):
             raise LockError(f"{self.name}: expected a Record from the lock, got {answer!r:.80}")
         return answer
 
     def _timeout(self) -> float:
-        """Return the timeout of the next request, which ends at the deadline of the term at the latest."""
+        """Return the timeout of the next request, limited so that the request does not outlast the term's deadline."""
         with self._changed:
             term = self._core.term
             left = math.inf if term is None else term.deadline - self._clock.now()
@@ -474,7 +496,7 @@ class LeaderElector:
                 while (write := self._core.release(record, wall_time())) is not None:
                     record = self._require_record(self._send(write, max(until - self._clock.now(), 0.001)))
                     self._on_released(record)
-            except Exception as error:  # noqa: BLE001 - it is tried again, and the lease expires otherwise
+            except Exception as error:  # noqa: BLE001 - the release is retried; if it keeps failing, the lease expires
                 level = logging.DEBUG if isinstance(error, LockConflict) else logging.WARNING
                 _log.log(level, "%s: could not release the lease: %s", self.name, describe(error))
                 record = None
@@ -483,7 +505,7 @@ class LeaderElector:
         _log.warning("%s: the lease was not released and will expire", self.name)
 
     def _record_to_release(self) -> Record | None:
-        """Return the record on which a release can be based without a read, if there is one."""
+        """Return a known record on which the release can be based, or None if the lock must be read first."""
         return None
 
     def _on_released(self, stored: Record) -> None:
@@ -502,7 +524,10 @@ class LeaderElector:
 
     @contextmanager
     def _core_locked(self) -> Iterator[ElectorCore]:
-        """Give access to the core with `_changed` held; afterwards, without it, call the callbacks for what changed."""
+        """Yield the core while holding `_changed`.
+
+        When the block ends, `_changed` is released, and then the callbacks for any changes of the core are called.
+        """
         with self._changed:
             yield self._core
             calls = self._settle()
@@ -510,7 +535,7 @@ class LeaderElector:
             call()
 
     def _settle(self) -> list[Callable[[], None]]:
-        """Update the leadership from the core. Returns the callbacks to call once the lock is free."""
+        """Update the `Leadership` from the core. Returns the callbacks to call after `_changed` has been released."""
         calls: list[Callable[[], None]] = []
         term, leadership = self._core.term, self._leadership
         if term is not None:
@@ -537,7 +562,7 @@ class LeaderElector:
         return calls
 
     def _describe_failures(self) -> str:
-        """Return what to append to the reason for a lost lease."""
+        """Describe the last error, as a suffix for the message that explains why the lease was lost."""
         return f"; last error: {self._last_error}" if self._last_error else ""
 
     def _set_leading(self, leads: bool) -> None:
@@ -549,5 +574,5 @@ class LeaderElector:
 
 
 def wall_time() -> int:
-    """Return the wall clock in microseconds since 1970. It is written to the record, never used for decisions."""
+    """Return the wall clock time in microseconds since 1970. It is written to the record, never used for decisions."""
     return time.time_ns() // 1000

@@ -48,15 +48,15 @@ class NotLeading(ElectionError):
 
 
 class Superseded(NotLeading):
-    """The write was not sent, or rejected by the API server, because a later leader has written the object."""
+    """The write was not sent, or was rejected by the API server, because a later leader has written the object."""
 
 
 class NotRenewed(ElectionError):
-    """The worker is still running although its lease has expired: the elector or the worker hangs."""
+    """The worker is still running although its lease has expired, which means that the elector or the worker hangs."""
 
 
 class WorkerFailed(ElectionError):
-    """The worker raised an exception, which is `__cause__`, and its term has ended."""
+    """The worker raised an exception, which ended its term. The worker's exception is available as `__cause__`."""
 
 
 class WorkerStuck(ElectionError):
@@ -64,10 +64,10 @@ class WorkerStuck(ElectionError):
 
 
 class FailureReason(StrEnum):
-    """Why a request to the lock failed; a label of the metrics."""
+    """The reason why a request to the lock failed. The metrics use it as the value of a label."""
 
     FORBIDDEN = "forbidden"
-    """The credentials are invalid, or lack the permission."""
+    """The credentials are invalid, or do not have the required permission."""
     NOT_FOUND = "not_found"
     """The namespace does not exist, or the server does not know the kind."""
     CONFLICT = "conflict"
@@ -75,14 +75,14 @@ class FailureReason(StrEnum):
     THROTTLED = "throttled"
     TIMEOUT = "timeout"
     UNREACHABLE = "unreachable"
-    """No connection, or no API server behind it."""
+    """The connection failed, or the endpoint reported that the API server is unavailable."""
     OTHER = "other"
 
 
 class LockError(ElectionError):
     """The lock could not be read or written. It may be unknown whether a write was applied.
 
-    `retry_after`: the seconds that the server asked to wait, or 0.
+    The attribute `retry_after` is the number of seconds that the server asked the client to wait, or 0.
     """
 
     def __init__(self, message: str, *, reason: FailureReason = FailureReason.OTHER, retry_after: float = 0.0) -> None:

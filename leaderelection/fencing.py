@@ -1,12 +1,13 @@
 """`fenced_update`: writes an object only if no later leader has written it.
 
-`Leadership.guard` cannot exclude that this process is paused right after the check, while another one becomes leader.
-So each write replaces exactly the version that was read, and marks the object with the fencing token of its term:
+`Leadership.guard` alone is not enough, because this process could be paused right after the check while another process
+becomes the leader. So each write replaces exactly the resourceVersion that was read, and stores the fencing token of
+the leader's term in an annotation. If the old and the new leader both write the object, there are two cases:
 
-- Once the new leader has written the object, the API server rejects a late write of the old one. The old leader reads
-  the object again, finds the mark of a later term and stops.
-- If a last write of the old leader comes first, the API server rejects that of the new one, which is then repeated on
-  top of it.
+- If the new leader writes first, the API server rejects the old leader's late write. The old leader reads the object
+  again, finds the token of a later term in the annotation, and stops.
+- If the old leader's last write arrives first, the API server rejects the new leader's write. The new leader reads the
+  object again, and repeats its change on the new version.
 """
 
 from __future__ import annotations
@@ -32,29 +33,32 @@ from leaderelection.leadership import Leadership
 from workqueue.arguments import not_coroutine
 
 FENCING_ANNOTATION = "leaderelection.pysedna.io/fencing-token"
-"""The mark: `FencingToken.resource_version` of the term that wrote the object last."""
+"""The annotation that stores `FencingToken.resource_version` of the last term in which the object was written."""
 
 
 @checked
 def fenced_update(
     leadership: Leadership, resource: Resource[ModelT], key: KeyLike, change: Callable[[dict[str, Any]], object]
 ) -> ModelT:
-    """Change or create an object, unless a later leader has written it. Returns it as stored.
+    """Change or create an object, unless a later leader has written it. Returns the object as stored.
 
-    `change` changes a dict in place: a copy of the stored object, or an object with only a name if there is none. It
-    may be called again, with a newer copy. Every leader must write the object with this function.
+    `change` receives a dict and modifies it in place. The dict is a copy of the stored object. If the object does not
+    exist yet, the dict has only a namespace and a name. After a conflict, `change` is called again with a newer copy.
+    Fencing works only if every leader writes the object with this function.
 
-    A deleted object has no mark, so an old leader can create it again. To prevent that, remove its contents instead.
+    The fencing token is stored in an annotation of the object. Deleting the object also deletes the token, so an old
+    leader could create the object again. To prevent that, empty the object instead of deleting it.
 
-    :param leadership: the current term, whose token marks the object
-    :param resource: the client of the object's kind, from `Client.resource`. If that is the resource of a model
-        class, the result is a model, but `change` still gets a dict
+    :param leadership: the current term, whose fencing token is stored in the object
+    :param resource: the client for the object's kind, from `Client.resource`. If the resource was created for a model
+        class, the result is an instance of that class, but `change` still receives a dict
     :param key: an `ObjectKey`, or "namespace/name"
-    :param change: edits the object; its result is ignored
-    :raises NotLeading: the term has ended; `Superseded` if a later leader has written the object
+    :param change: modifies the object in place; its return value is ignored
+    :raises NotLeading: the term has ended. If a later leader has written the object, the error is a `Superseded`
     :raises ConflictError: the object was changed during each of several attempts
     """
-    key, untyped = as_key(key), resource.untyped()  # a model would lose the fields that its class does not have
+    # Use the untyped resource, because a model would drop the fields that its class does not define.
+    key, untyped = as_key(key), resource.untyped()
 
     def attempt() -> Object:
         leadership.guard()
@@ -67,17 +71,18 @@ def fenced_update(
             uid, version = stored.uid, stored.resource_version
             draft = stored.to_dict()
         not_coroutine(change(draft), "change")
-        # `change` may have replaced the metadata, but the write must still replace exactly what was checked.
+        # `change` may have replaced the metadata. Restore the key, uid and resourceVersion, so that the write replaces
+        # exactly the version whose token was checked.
         metadata = draft["metadata"] = dict(draft.get("metadata") or {})
         metadata.update(namespace=key.namespace, name=key.name, uid=uid, resourceVersion=version)
-        mark = {FENCING_ANNOTATION: str(leadership.token.resource_version)}
-        metadata["annotations"] = {**(metadata.get("annotations") or {}), **mark}
+        annotation = {FENCING_ANNOTATION: str(leadership.token.resource_version)}
+        metadata["annotations"] = {**(metadata.get("annotations") or {}), **annotation}
         leadership.guard()
         write, outdated = (untyped.create, AlreadyExistsError) if stored is None else (untyped.replace, NotFoundError)
         try:
             return write(draft)
         except outdated as error:
-            raise ConflictError(error.message) from error  # so that it is read and tried again
+            raise ConflictError(error.message) from error  # makes `retry_on_conflict` read the object and try again
 
     return from_object(retry_on_conflict(attempt), resource.model)
 
@@ -90,11 +95,14 @@ def _read(resource: Resource, key: ObjectKey) -> Object | None:
 
 
 def _check(stored: Object, leadership: Leadership) -> None:
-    """Raise `Superseded` if the object has the mark of a later term. An unreadable mark is replaced."""
-    mark, ours = version_number(stored.annotations.get(FENCING_ANNOTATION, "")), leadership.token.resource_version
-    if mark > ours:
+    """Raise `Superseded` if the object has the fencing token of a later term.
+
+    An annotation that cannot be parsed counts as an earlier term, so the write replaces it.
+    """
+    theirs, ours = version_number(stored.annotations.get(FENCING_ANNOTATION, "")), leadership.token.resource_version
+    if theirs > ours:
         raise Superseded(
             f"term {leadership.number} is over: a later leader has written {stored.kind} {stored.key} (its token is "
-            f"{mark}, ours {ours}). If the object was copied from another cluster, remove its annotation "
+            f"{theirs}, ours {ours}). If the object was copied from another cluster, remove its annotation "
             f"{FENCING_ANNOTATION}"
         )

@@ -1,4 +1,4 @@
-"""`Leadership`, which a worker receives: when to stop, whether it may still act, and a fencing token."""
+"""`Leadership`, which tells a worker when to stop and whether it may still act, and gives it a fencing token."""
 
 from __future__ import annotations
 
@@ -28,9 +28,10 @@ class ElectionEventType(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class ElectionEvent:
-    """An event of an elector. `term` is the number of the term that it concerns, or -1; `message` is for people.
+    """An event that an elector reports.
 
-    `reason` is set for ATTEMPT_FAILED.
+    `term` is the number of the term that the event concerns, or -1 if there is no such term. `message` is a
+    human-readable description. `reason` is set only for ATTEMPT_FAILED.
     """
 
     type: ElectionEventType
@@ -43,11 +44,12 @@ class ElectionEvent:
 class Leadership:
     """One term of a leader, passed to its worker. Thread-safe.
 
-    The worker runs until `stop` is set, and calls `guard()` right before each action that only the leader may take. A
-    short time remains between check and effect; only a resource that compares `token` rules out conflicts.
+    The worker runs until `stop` is set, and calls `guard()` right before each action that only the leader may take. The
+    term can still end in the short time between that check and the action. Conflicts with the next leader are ruled out
+    only if the resource that the worker acts on checks the fencing `token`.
 
-    :param term: the number, deadline and fencing token, as of the last acknowledged write
-    :param clock: the clock to which the deadline refers
+    :param term: the term's number, deadline and fencing token, as of the last acknowledged write
+    :param clock: the clock on which the deadline is measured
     """
 
     def __init__(self, term: Term, clock: Clock) -> None:
@@ -62,13 +64,16 @@ class Leadership:
         after_fork(self, Leadership._after_fork)
 
     def _after_fork(self) -> None:
-        self.stop = threading.Event()  # the inherited one may be locked
+        self.stop = threading.Event()  # another thread may have held the inherited event's lock during the fork
         self.stop.set()
         self.end("this process is a forked child of the leader", lost=True)
 
     @property
     def token(self) -> FencingToken:
-        """Identifies the term to resources that reject older ones. Changes if the Lease is deleted and re-created."""
+        """The fencing token of this term, with which a resource can reject the writes of earlier terms.
+
+        The token changes if the Lease is deleted and re-created.
+        """
         return self._token
 
     @property
@@ -78,7 +83,7 @@ class Leadership:
 
     @property
     def lost(self) -> str:
-        """Why the lease was lost; empty if it was not."""
+        """The reason why the lease was lost, or an empty string if it was not lost."""
         return self._lost
 
     def guard(self) -> None:
@@ -92,12 +97,12 @@ class Leadership:
         if late >= 0:
             raise NotLeading(f"term {self.number} expired {late:.3f} s ago: the lease was not renewed in time")
 
-    # The rest is called by the elector.
+    # The methods below are meant for the elector, not for the worker.
 
     def on_renewal(self, term: Term) -> None:
-        """Update deadline and token after an acknowledged renewal.
+        """Update the deadline and the fencing token after an acknowledged renewal.
 
-        :param term: the number, deadline and fencing token, as of the last acknowledged write
+        :param term: the term's number, deadline and fencing token, as of the last acknowledged write
         """
         self._token = term.token
         self._deadline = term.deadline
@@ -108,7 +113,7 @@ class Leadership:
         return bool(self._over)
 
     def end(self, why: str, *, lost: bool) -> None:
-        """End the term: `guard` raises from now on. If the lease was lost, tell the worker to stop.
+        """End the term, so that `guard` raises from now on. If the lease was lost, also tell the worker to stop.
 
         :param why: the reason, for the message of `NotLeading`
         :param lost: True if the lease expired or was taken, False if the leader gave it up

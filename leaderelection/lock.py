@@ -1,9 +1,10 @@
 """Locks that store the record of an election: the `Lock` protocol, a Kubernetes Lease, and a lock in memory for tests.
 
-A lock reads and writes one record with compare-and-swap and decides nothing. Any exception counts as a failed attempt;
-only `LockConflict` guarantees that a write was not applied. A lock that can also be watched (`WatchableLock`) lets
-candidates take over right after a release. Sharded replicas need a lock that can also change a part of the record
-(`PatchableLock`).
+A lock only reads and writes one record with compare-and-swap, and makes no decisions about the election. The elector
+treats any exception from a lock as a failed attempt. Only `LockConflict` guarantees that a write was not applied.
+
+A lock that can also be watched (`WatchableLock`) lets candidates take over right after a release. Sharded replicas need
+a lock that can also change a part of the record (`PatchableLock`).
 """
 
 from __future__ import annotations
@@ -46,7 +47,7 @@ if TYPE_CHECKING:
     from informers import ListWatch, Object, WatchStream
 
 
-_TABLE_PREFIX = "shards.leaderelection.pysedna.io/"  # each entry of the table is an annotation
+_TABLE_PREFIX = "shards.leaderelection.pysedna.io/"  # each entry of `Record.table` is an annotation with this prefix
 _SPEC_FIELDS = {
     "holder": "holderIdentity",
     "transitions": "leaseTransitions",
@@ -55,9 +56,9 @@ _SPEC_FIELDS = {
     "renew_time": "renewTime",
 }
 _CONNECT_SECONDS = 10.0
-_WATCH_SECONDS = 60.0  # so that a dead connection is replaced soon
+_WATCH_SECONDS = 60.0  # watches are short, so that a dead connection is replaced soon
 
-# The first match counts.
+# Maps the client's errors to failure reasons. The first matching class applies.
 _REASONS: tuple[tuple[type[InformersError], FailureReason], ...] = (
     (ForbiddenError, FailureReason.FORBIDDEN),
     (UnauthorizedError, FailureReason.FORBIDDEN),
@@ -73,14 +74,15 @@ _REASONS: tuple[tuple[type[InformersError], FailureReason], ...] = (
 
 
 class Lock(Protocol):
-    """Stores one record, with compare-and-swap. Calls block for at most `timeout` seconds and may raise anything.
+    """Stores one record, with compare-and-swap.
 
-    A `LockError` can say more than other exceptions: its `reason` is counted in the metrics, and its `retry_after` is
-    respected.
+    Each call blocks for at most `timeout` seconds, and may raise any exception. A `LockError` gives the elector more
+    information than other exceptions. The elector counts the error's `reason` in the metrics, and delays its next
+    attempt according to `retry_after`.
     """
 
     def get(self, timeout: float) -> Record | None:
-        """Return the stored record, or None if there is none. Raises an exception if that is unknown.
+        """Return the stored record, or None if there is none. Raises an exception if the lock cannot be read.
 
         :param timeout: seconds that the whole call may take
         """
@@ -96,33 +98,36 @@ class Lock(Protocol):
     def update(self, record: Record, version: Version, timeout: float) -> Record:
         """Replace the record if its version is `version`, and return it as stored.
 
-        `record.origin` is that of the record that `get`, `create` or `update` returned with this version.
+        `record.origin` is copied from the record that `get`, `create` or `update` returned with this version.
 
         :param record: the holder, duration and times to store
-        :param version: that of the record on which the change is based
+        :param version: the version of the record on which the change is based
         :param timeout: seconds that the whole call may take
         :raises LockConflict: the record was changed or deleted in the meantime
         """
 
 
 class Changes(Protocol):
-    """The changes of a lock, as they happen."""
+    """A stream of the changes of a lock, as returned by `WatchableLock.watch`."""
 
     def __iter__(self) -> Iterator[Record]:
-        """Connect, then yield each new record. Ends when the server ends the watch; may raise anything."""
+        """Connect, then yield each new record until the server ends the watch. May raise any exception."""
 
     def close(self) -> None:
-        """End the iteration promptly, also while it connects. Called from another thread, more than once."""
+        """End the iteration promptly, even if it is still connecting.
+
+        This method is called from another thread, and may be called more than once.
+        """
 
 
 @runtime_checkable
 class WatchableLock(Lock, Protocol):
-    """A lock whose changes can be watched. Without it, a candidate notices a release at its next attempt."""
+    """A lock whose changes can be watched. With other locks, a candidate notices a release only at its next attempt."""
 
     def watch(self, version: Version) -> Changes:
-        """Return the changes after `version`. Does not block: the iteration connects.
+        """Return the changes after `version`. Does not block, because the connection is opened when iteration starts.
 
-        :param version: that of the last record read; for a Lease, its resourceVersion
+        :param version: the version of the last record that was read. For a Lease, it contains the resourceVersion
         """
 
 
@@ -131,22 +136,23 @@ class PatchableLock(Lock, Protocol):
     """A lock that stores `Record.table`, and lets several processes change different entries without conflicts."""
 
     def patch(self, patch: Patch, timeout: float) -> Record:
-        """Replace the record with `patch.apply_to(record)` in one step, and return it as stored.
+        """Atomically replace the record with `patch.apply_to(record)`, and return the record as stored.
 
-        :param patch: the tests and the changes
+        :param patch: the changes, and the preconditions that the record must meet
         :param timeout: seconds that the whole call may take
-        :raises LockConflict: a test has failed, or there is no record
+        :raises LockConflict: a precondition of the patch is not met, or there is no record
         """
 
 
 class LeaseLock(WatchableLock, PatchableLock):
     """A lock in a `coordination.k8s.io/v1` Lease, in the format of client-go. Thread-safe.
 
-    It writes only the fields of the election and keeps labels, annotations and all other fields of the Lease. If a
-    request fails, it raises a `LockError`, whose cause is the client's error. Its requests never wait behind the
-    client's other requests: they bypass ``qps`` and use their own connections.
+    The lock writes only the fields of the election, and preserves the labels, annotations and all other fields of the
+    Lease. If a request fails, the lock raises a `LockError`, whose cause is the client's error. The lock's requests
+    never wait behind the client's other requests, because they bypass ``qps`` and use their own connections.
 
-    :param client: its requests may be repeated within the timeout if the API server asks for that
+    :param client: the API client. If the API server asks for a retry, the client may repeat a request within the
+        request's timeout
     :param key: namespace and name of the Lease
     :raises ValueError: `key` lacks a namespace or a name
     """
@@ -187,7 +193,7 @@ class LeaseLock(WatchableLock, PatchableLock):
         lease["apiVersion"], lease["kind"] = "coordination.k8s.io/v1", "Lease"
         metadata = lease.setdefault("metadata", {})
         metadata.update(namespace=self.key.namespace, name=self.key.name)
-        # Both are preconditions: the uid detects that the Lease was deleted and created again.
+        # The uid and the resourceVersion are preconditions. The uid detects a Lease that was deleted and re-created.
         metadata.update(uid=version.uid, resourceVersion=version.resource_version)
         lease["spec"] = {**(lease.get("spec") or {}), **_spec(record)}
         _annotate(lease, record)
@@ -200,15 +206,16 @@ class LeaseLock(WatchableLock, PatchableLock):
     def patch(self, patch: Patch, timeout: float) -> Record:
         """See `PatchableLock.patch`. Sends a JSON patch, and needs the permission to patch this Lease.
 
-        :param patch: the tests and the changes
+        :param patch: the changes, and the preconditions that the record must meet
         :param timeout: seconds that the whole call may take
-        :raises LockConflict: a test has failed, or there is no Lease
+        :raises LockConflict: a precondition of the patch is not met, or there is no Lease
         """
         with self._errors(), urgent():
             try:
                 return _record(self._leases.patch(self.key, _json_patch(patch), type="json", timeout=timeout))
             except (ConflictError, InvalidError, NotFoundError) as error:
-                # The server answers a failed test with status 422. If it rejects the result instead, it names a cause.
+                # The API server returns status 422 both if a "test" operation fails and if the patched Lease is
+                # invalid. Only the error for an invalid Lease lists causes, and that error is not a conflict.
                 if isinstance(error, InvalidError) and error.causes:
                     raise
                 raise LockConflict(f"{self} was changed or deleted in the meantime") from error
@@ -216,7 +223,7 @@ class LeaseLock(WatchableLock, PatchableLock):
     def watch(self, version: Version) -> Changes:
         """See `WatchableLock.watch`. Needs the permission to watch this Lease.
 
-        :param version: that of the last record read; for a Lease, its resourceVersion
+        :param version: the version of the last record that was read, which contains the Lease's resourceVersion
         """
         selector = f"metadata.name={self.key.name}"
         source = self._leases.list_watch(namespace=self.key.namespace, field_selector=selector).for_one_reader()
@@ -254,7 +261,7 @@ class _LeaseChanges:
                 )
             with stream:
                 self._stream = stream
-                if self._closed:  # while it connected, so `close` has not seen the stream
+                if self._closed:  # `close` was called while we were connecting, so it could not close this stream
                     return
                 for event in stream:
                     if event.type != "DELETED":
@@ -292,11 +299,11 @@ def _json_patch(patch: Patch) -> list[dict[str, Any]]:
 
 
 def _add(path: str, value: object) -> dict[str, Any]:
-    return {"op": "add", "path": path, "value": value}  # this also replaces an existing value
+    return {"op": "add", "path": path, "value": value}  # in JSON Patch, "add" also replaces an existing value
 
 
 def _annotate(lease: dict[str, Any], record: Record) -> None:
-    """Replace the table in the Lease with that of the record."""
+    """Replace the Lease's annotations that store the sharding table with the entries of `record.table`."""
     stored = lease["metadata"].pop("annotations", None) or {}
     others = {name: value for name, value in stored.items() if not name.startswith(_TABLE_PREFIX)}
     if annotations := others | {_TABLE_PREFIX + name: text for name, text in record.table.items()}:
@@ -304,7 +311,7 @@ def _annotate(lease: dict[str, Any], record: Record) -> None:
 
 
 def _record(lease: Object) -> Record:
-    """Convert a Lease, which any client may have written, to a record; ignores fields of the wrong type."""
+    """Convert a Lease to a record. Any client may have written the Lease, so fields of the wrong type are tolerated."""
     spec = lease.get("spec")
     if not isinstance(spec, Mapping):
         spec = {}
@@ -312,7 +319,7 @@ def _record(lease: Object) -> Record:
         spec.get(name) for name in ("holderIdentity", "leaseDurationSeconds", "leaseTransitions")
     )
     return Record(
-        holder="" if holder is None else str(holder),  # treat an unreadable holder as held
+        holder="" if holder is None else str(holder),  # if the holder is not a string, the lock still counts as held
         lease_duration=duration if type(duration) is int and duration > 0 else None,
         acquire_time=parse_micro_time(spec.get("acquireTime")),
         renew_time=parse_micro_time(spec.get("renewTime")),
@@ -328,9 +335,9 @@ def _record(lease: Object) -> Record:
 
 
 class MemoryLock(PatchableLock):
-    """A lock in memory, for tests: it has versions and conflicts like a Lease. Thread-safe.
+    """An in-memory lock for tests, which has versions and conflicts like a Lease. Thread-safe.
 
-    It starts released, so that the first candidate leads at once.
+    The lock starts out released, so that the first candidate leads at once.
     """
 
     def __init__(self) -> None:
@@ -372,11 +379,11 @@ class MemoryLock(PatchableLock):
         return self._record
 
 
-_NAME_PART = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?")  # of a DNS subdomain, RFC 1123
+_NAME_PART = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?")  # one dot-separated part of a DNS subdomain (RFC 1123)
 
 
 def check_lease_key(key: ObjectKey, argument: str) -> None:
-    """Raise ValueError unless a Lease can have this key. With a wrong key, a candidate would try for ever."""
+    """Raise ValueError unless `key` is valid for a Lease. With an invalid key, a candidate would retry forever."""
     if not key.namespace:
         raise ScopeError(f"{argument}: expected a namespace and a name, such as default/my-lease, got {str(key)!r}")
     check_namespace(key.namespace, f"namespace of {argument}")

@@ -1,4 +1,4 @@
-"""Prometheus metrics of leader election, under the names that client-go uses, where it has them.
+"""Prometheus metrics of leader election. Metrics that client-go also exports have the same names as in client-go.
 
 `prometheus_client` is imported only when a `PrometheusElectorMetrics` is created.
 """
@@ -17,10 +17,10 @@ __all__ = ["ElectorMetrics", "ElectorMetricsProvider", "PrometheusElectorMetrics
 
 
 class ElectorMetrics(Protocol):
-    """Receives the metrics of one elector. Called from any of its threads."""
+    """Receives the metrics of one elector, which may call these methods from any of its threads."""
 
     def leading(self, leads: bool) -> None:
-        """Report whether the elector is leading; called at each change, and once at creation.
+        """Report whether the elector is leading. The elector calls this once when it is created, and at each change.
 
         :param leads: True if this process is the leader
         """
@@ -35,9 +35,11 @@ class ElectorMetrics(Protocol):
         """
 
     def margin(self, seconds: float) -> None:
-        """Report `Config.margin` with the longest stall of this term: how late the elector's thread woke up.
+        """Report the safety margin (`Config.margin`) that remains after the longest stall of this term.
 
-        :param seconds: the margin less the stall; negative if two leaders can overlap
+        A stall is measured by how much later than planned the elector's thread woke up.
+
+        :param seconds: the margin minus the stall. A negative value means that two leaders can overlap
         """
 
 
@@ -54,10 +56,10 @@ class ElectorMetricsProvider(Protocol):
 class PrometheusElectorMetrics:
     """Exports the metrics of electors with the label `name`. Pass it to a `LeaderElector` as `metrics`.
 
-    `leader_election_master_status` and `leader_election_slowpath_total` are those of client-go.
-    `leader_election_failed_attempts_total` has the label `reason`, a `FailureReason`. `leader_election_margin_seconds`
-    is the time between the end of this leader and the start of the next, less the longest stall of the process that was
-    measured in this term; below 0, two leaders can overlap.
+    `leader_election_master_status` and `leader_election_slowpath_total` are the same as in client-go.
+    `leader_election_failed_attempts_total` also has the label `reason`, whose value is a `FailureReason`.
+    `leader_election_margin_seconds` is the time between the end of this leader and the start of the next, minus the
+    longest stall of the process that was measured in this term. If this value is below 0, two leaders can overlap.
 
     :param registry: the registry to use, by default a new one; also available as the attribute `registry`
     """

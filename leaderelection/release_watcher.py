@@ -1,7 +1,7 @@
 """`ReleaseWatcher`: tells a candidate when the leader releases the lock, so that it need not wait for its next attempt.
 
-It decides nothing: the candidate then makes an ordinary attempt, which reads the lock again. Where the lock cannot be
-watched, only the regular attempts remain.
+The watcher makes no decisions. When it reports a release, the candidate makes an ordinary attempt, which reads the lock
+again. If the lock cannot be watched, the candidate notices the release at its next regular attempt.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ _log = logging.getLogger(__name__)
 class ReleaseWatcher:
     """Watches a lock on its own thread, with one connection, from the first `follow` until `close`.
 
-    :param on_change: called on that thread after each change, with the new record
+    :param on_change: called with the new record after each change, on the watcher's thread
     """
 
     def __init__(self, lock: Lock, name: str, on_change: Callable[[Record], None]) -> None:
@@ -35,8 +35,8 @@ class ReleaseWatcher:
     def follow(self, version: Version) -> None:
         """Watch for changes after `version`, unless the lock is being watched already. Does not block.
 
-        A watch that failed is replaced by the next call, but not before the server allows it, and not if it is
-        forbidden.
+        If the watch has failed, the next call starts a new watch, provided that the server's Retry-After time has
+        passed. If the server answered that watching is forbidden, no further watch is started.
         """
         if self._lock is None or (self._thread is not None and self._thread.is_alive()):
             return
@@ -47,7 +47,7 @@ class ReleaseWatcher:
                 target=self._run, args=(self._changes,), name=f"watcher {self._name}", daemon=True
             )
             thread.start()
-        except Exception as error:  # noqa: BLE001 - the regular attempts go on
+        except Exception as error:  # noqa: BLE001 - without a watch, the elector still polls the lock
             _log.debug("%s: cannot watch: %s", self._name, describe(error))
         else:
             self._thread = thread
@@ -67,7 +67,7 @@ class ReleaseWatcher:
         try:
             for record in changes:
                 self._on_change(record)
-        except Exception as error:  # noqa: BLE001 - the regular attempts go on
+        except Exception as error:  # noqa: BLE001 - without a watch, the elector still polls the lock
             if self._closed.is_set():
                 return
             if isinstance(error, LockError) and error.reason is FailureReason.FORBIDDEN:
@@ -76,4 +76,4 @@ class ReleaseWatcher:
             else:
                 _log.debug("%s: the watch failed: %s", self._name, describe(error))
             if isinstance(error, LockError):
-                self._closed.wait(error.retry_after)  # until then, `follow` does not open another watch
+                self._closed.wait(error.retry_after)  # `follow` opens no new watch while this thread is alive

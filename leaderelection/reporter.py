@@ -1,4 +1,4 @@
-"""`Reporter`: passes on what an elector does, to its callbacks, its metrics and the log."""
+"""`Reporter`: reports what an elector does to the elector's callbacks, to its metrics and to the log."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ _log = logging.getLogger(__name__)
 
 
 class Reporter:
-    """Calls the callbacks and metrics of one elector. Their exceptions are logged, because they must not end a term."""
+    """Calls the callbacks and the metrics of one elector.
+
+    If a callback or a metric raises an exception, the exception is only logged, because it must not end a term.
+    """
 
     def __init__(
         self,
@@ -75,5 +78,5 @@ class Reporter:
 
 
 def describe(error: Exception) -> str:
-    """Return the error's message, with its type unless it is a `LockError`, whose message is complete."""
+    """Return the error's message, prefixed with its type. A `LockError` needs no prefix to be understood."""
     return str(error) if isinstance(error, LockError) else f"{type(error).__name__}: {error}"

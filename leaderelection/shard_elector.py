@@ -1,8 +1,13 @@
 """`ShardElector`: lets all replicas work, each on the keys in its buckets.
 
-It is a `LeaderElector` with the rules of `leaderelection.shards`: a term is the time for which this replica is a member
-of the table. It adds only what several writers need: it watches the lock during the term, it sends a claim after a
-renewal if one is due, and it writes early after a conflict or when buckets can move.
+A `ShardElector` is a `LeaderElector` that follows the rules in `leaderelection.shards`, which also defines the words
+used here. A term is the period during which this replica is a member of the table in the lock.
+
+Because several replicas write the same lock, this class adds three things to `LeaderElector`:
+
+- It watches the lock during the term.
+- After a renewal, it sends a claim (a write that takes free buckets or removes expired members) if one is needed.
+- It writes before the retry period has passed if a write met a conflict, or if buckets can move to another replica.
 """
 
 from __future__ import annotations
@@ -29,34 +34,37 @@ _SPREAD = 0.2  # seconds over which members spread their early writes
 
 @dataclass(frozen=True, slots=True)
 class Assignment:
-    """A change of what this replica works on."""
+    """A change in the set of buckets that this replica works on."""
 
     gained: frozenset[int]
-    """Buckets that are now this replica's. Bring the caches up to date before you work on them."""
+    """The buckets that this replica has gained. Bring your caches up to date before you work on these buckets."""
     drain: frozenset[int]
-    """Buckets to give up: start no more work on them, and call `ShardElector.drained` when the rest has ended.
+    """The buckets that this replica must give up.
 
-    The request is never withdrawn, but a bucket may be gained again after it was drained.
+    Start no more work on these buckets, and call `ShardElector.drained` when the work in progress has ended. A request
+    to drain a bucket is never withdrawn, but the replica may gain the bucket again after it was drained.
     """
     leads: bool
-    """True if this replica is also the leader. It then stays the leader until its term ends."""
+    """True if this replica is also the leader. A replica that has become the leader remains so until its term ends."""
 
 
 class ShardElector(LeaderElector):
-    """Shares the buckets of `bucket_of` equally with the other replicas that use the lock.
+    """Divides the buckets of keys (see `bucket_of`) equally among all replicas that use the same lock.
 
-    `run` joins them, and then calls the worker, `on_started_leading`, on *every* replica. Its `Leadership` holds the
-    one deadline for all buckets: call `guard` before each request. If the deadline is missed, the lease is lost, as in
-    leader election. The replica keeps its buckets until the worker has returned, and then hands all of them over.
+    `run` makes this replica a member of the group, and then calls the worker, `on_started_leading`. So the worker runs
+    on *every* replica. The worker's `Leadership` has a single deadline that covers all buckets of the replica, so call
+    `guard` before each request. If the replica does not renew before the deadline, it loses the lease, as in leader
+    election. The replica keeps its buckets until the worker has returned, and then hands all of them over.
 
-    One member is also the leader, for work that must run once; `is_leader`, `leader` and the fencing token refer to
-    that role. A `LeaderElector` on the same lock waits until all members are gone, and they wait for it.
+    One member is also the leader, for work that must run on only one replica. `is_leader`, `leader` and the fencing
+    token refer to that role. A plain `LeaderElector` on the same lock waits until all members are gone. Likewise,
+    sharded replicas wait while a plain `LeaderElector` holds the lock.
 
-    :param lock: stores the table, as a `LeaseLock` does
-    :param identity: the name of this process; must be unique for each run of it
+    :param lock: stores the table of the members and their buckets; for example a `LeaseLock`
+    :param identity: the name of this process, which must be different each time the process starts
     :param config: lease duration, renew deadline and retry period
-    :param on_assigned: called with each `Assignment`, in order, on the thread that renews the lease, so it must not
-        block; the first call may come before the worker starts
+    :param on_assigned: called with each `Assignment`, in order. The callback runs on the thread that renews the lease,
+        so it must not block. The first call may come before the worker starts
     :param options: the keyword arguments of `LeaderElector`; `on_started_leading` is required
     :raises ElectionConfigError: if `config`, `identity` or `worker_timeout` is invalid
     """
@@ -80,11 +88,11 @@ class ShardElector(LeaderElector):
         self._table_watcher = ReleaseWatcher(lock, self.name, self._on_lock_change)
         self._watched: Record | None = None  # the last change that a watch reported since the last attempt
         self._told_held = self._told_draining = frozenset[int]()
-        self._conflicts = 0  # since the last acknowledged write
+        self._conflicts = 0  # the number of conflicts since the last acknowledged write
 
     @property
     def buckets(self) -> frozenset[int]:
-        """The buckets that this replica holds, including those that it drains."""
+        """The buckets that this replica holds, including the buckets that it is draining."""
         with self._changed:
             return self._core.held - {LEADER}
 
@@ -105,8 +113,8 @@ class ShardElector(LeaderElector):
     def drained(self, buckets: Iterable[int]) -> None:
         """Confirm that all work on `buckets` has ended, so that other replicas can take them. Does not block.
 
-        :param buckets: some or all of those in `Assignment.drain`. Others are ignored, unless this replica has
-            offered `Ability.NONE`
+        :param buckets: some or all of the buckets in `Assignment.drain`. Other buckets are ignored, except that a
+            replica that has offered `Ability.NONE` can give up any bucket that it holds
         """
         with self._changed:
             if self._core.drained(buckets):
@@ -115,12 +123,14 @@ class ShardElector(LeaderElector):
 
     @checked
     def offer(self, ability: Ability) -> None:
-        """Say how much of its work this replica can do, which decides its share. Does not block.
+        """Announce how much of its work this replica can do, which determines its share of the buckets. Does not block.
 
-        A replica starts with `Ability.FULL`. If it loses its share, `on_assigned` asks it to drain its buckets.
+        A replica starts with `Ability.FULL`. If the replica loses its share, `on_assigned` is called with the buckets
+        to drain.
 
-        :param ability: use `Ability.NONE` when the replica begins to stop, so that each bucket moves as soon as its own
-            work has ended. The replica stays the leader until its term ends
+        :param ability: the new ability. Use `Ability.NONE` when the replica begins to stop, so that each bucket can
+            move to another replica as soon as the work on that bucket has ended. A replica that is the leader remains
+            the leader until its term ends
         """
         with self._changed:
             if ability is not self._core.ability:
@@ -135,21 +145,22 @@ class ShardElector(LeaderElector):
 
     def _attempt(self) -> float:
         retry_after = super()._attempt()
-        if not (self._last_error or self._conflicts):  # a server in trouble gets no further request
+        if not (self._last_error or self._conflicts):  # send no claim after an error or a conflict
             retry_after = self._claim()
         if self._last_error:
             return retry_after
         if self._attempting:
             self._watch_table()
         with self._changed:
-            # A change that came during the attempt was judged by what this replica held before.
+            # If the watch reported a change during the attempt, `_on_lock_change` evaluated it against the buckets that
+            # this replica held before. Evaluate the change again with the current buckets.
             if self._watched is not None and self._core.should_write(self._watched):
                 self._write_soon()
             self._watched = None
         return retry_after
 
     def _claim(self) -> float:
-        """Send a claim if one is due. Returns the seconds that the server asked to wait, usually 0."""
+        """Send a claim if one is needed. Returns the seconds that the server asked us to wait, usually 0."""
         with self._core_locked():
             write = self._core.claim(self._clock.now(), wall_time())
         try:
@@ -170,7 +181,8 @@ class ShardElector(LeaderElector):
         return stored
 
     def _record_to_release(self) -> Record | None:
-        return self._core.observed  # the write tests only our own entry, so the record need not be current
+        # The release has only our own entry as a precondition, so the last observed record need not be current.
+        return self._core.observed
 
     def _describe_failures(self) -> str:
         conflicts = f"; writes that met a conflict since the last renewal: {self._conflicts}" if self._conflicts else ""

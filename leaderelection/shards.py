@@ -1,35 +1,44 @@
 """The rules of sharding as a pure state machine: which replica holds which buckets of keys.
 
-The lock stores a table, which is valid only while the holder is `SHARDED`. Each member has an entry that lists its
-buckets, and the *roster* lists the names of the entries. `ShardCore` is driven like `ElectorCore`; its term is the time
-for which this process is a member. It sends two kinds of writes:
+Each key belongs to one of `BUCKETS` *buckets*. The replicas that share the buckets are called *members*. The lock
+stores a *table*, which is valid only while the lock's holder is `SHARDED`. In the table, each member has an *entry*
+that lists its buckets, and the *roster* lists the names of all entries. A *plain elector* is a `LeaderElector` that
+uses the same lock without sharding.
 
-- A *renewal* rewrites the member's own entry, and tests only that entry and the holder. So staying a member never
-  depends on winning against another member. A renewal may list fewer buckets than before, but never more.
-- A *claim* joins, takes buckets, or removes expired entries. It also tests the roster, and gives the roster a value
-  that it has never had. So of all claims that were planned on the same roster, only one succeeds.
+`ShardCore` is called in the same way as `ElectorCore`. Its term is the period during which this process is a member.
+Its writes are normally conditional patches. A write *tests* a value if it succeeds only while that value is unchanged.
+There are two kinds of writes:
 
-Why no two replicas hold a bucket at the same time, if `Config.margin` is not negative:
+- A *renewal* rewrites the member's own entry, and tests only that entry and the holder. So a member can renew without
+  having to win a race against other members. A renewal may list fewer buckets than before, but never more.
+- A *claim* joins the table, takes free buckets, or removes expired entries. A claim also tests the roster, and sets the
+  roster to a value that it has never had before. So if several claims are based on the same roster, only one succeeds.
 
-- A member holds a bucket only after a write that lists it was acknowledged, and lists it in every write until the work
-  on it has ended. It holds nothing after its deadline, which counts from when its last acknowledged write was *sent*.
-- A claim takes only buckets that no remaining entry lists. Only another claim could have added one of them since the
-  table was read, and then the test of the roster fails.
-- Each write tests the member's entry if there is one, and the roster otherwise. So a write that arrives late cannot
-  undo a newer one.
-- An entry is removed if its member has left, or by a process that saw it unchanged for the entry's lease duration, on
-  its own clock. The removal tests the value that was seen, so it fails if the member has renewed meanwhile.
-- Every write changes the lock's renew time, and the lock's lease duration is the longest in the table. So a plain
-  elector sees a leader that is alive, and waits for every member. A member that sees another holder stops.
-- A table starts empty only where a plain elector could acquire the lock.
-- If an entry is unreadable, or the roster names an entry that is missing, its member may hold any bucket. Such an entry
-  counts as listing all buckets, and expires after the lock's lease duration. Until then members keep what they hold,
-  but no bucket is free.
-- If the lock was deleted, the roster is unreadable, or the table lacks this member's last write, any replica may be
-  missing from the table. The next claim then adds a name without an entry to the roster, which has the same effect.
+As long as `Config.margin` is not negative, no two replicas hold a bucket at the same time, for these reasons:
 
-A table that was restored from a backup looks valid to a process that has not written since. As with leader election,
-the API servers must stay down for one lease duration.
+- A member holds a bucket only after a write that lists the bucket was acknowledged. The member then lists the bucket in
+  every write until the work on the bucket has ended. A member holds no buckets after its deadline, which counts from
+  when its last acknowledged write was *sent*.
+- A claim takes only buckets that no remaining entry lists. Only another claim could have taken such a bucket since the
+  table was read. In that case the roster has changed, so the later claim fails.
+- Each write tests the member's own entry, or the roster if the member has no entry yet. So a write that arrives late
+  cannot undo a newer write.
+- A process removes another member's entry only if that member has left, or if the process has seen the entry unchanged
+  for the entry's lease duration, measured on the process's own clock. The removal tests the entry, so it fails if the
+  member has renewed in the meantime.
+- Every write changes the lock's renew time, and the lock's lease duration is the longest lease duration in the table.
+  So to a plain elector, the lock appears to have a live leader until every member has left or expired. A member stops
+  if it sees a holder other than `SHARDED`.
+- A replica starts a new, empty table only in situations in which a plain elector could acquire the lock.
+- If an entry is unreadable, or the roster names an entry that is missing, the member behind that entry might hold any
+  bucket. Such an entry is treated as listing all buckets, and expires after the lock's lease duration. Until then, the
+  other members keep their buckets, but cannot take additional ones.
+- If the lock was deleted, the roster is unreadable, or the table lacks this member's last write, then any replica might
+  be missing from the table. The next claim therefore adds a name without an entry to the roster. As in the previous
+  case, no bucket can be taken until that name expires.
+
+If the lock is restored from a backup, a process that has not written since the backup cannot tell that the table is
+outdated. So, as with leader election, the API servers must stay down for one lease duration during a restore.
 """
 
 from __future__ import annotations
@@ -49,11 +58,11 @@ from leaderelection.config import Config
 from leaderelection.core import ElectorCore, Patch, Record, Term, Write, token_of
 
 BUCKETS = 128
-"""The number of buckets. Replicas beyond this number get none."""
+"""The number of buckets. If there are more replicas than buckets, the additional replicas get no bucket."""
 LEADER = BUCKETS
-"""An extra bucket without keys, whose holder is the leader. It counts toward no share and is never drained."""
+"""An extra bucket without keys, whose holder is the leader. It is not part of any share, and is never drained."""
 SHARDED = "pysedna.io/sharded"
-"""The holder of a lock that stores a table."""
+"""The holder identity that a lock has while it stores a table of sharded replicas."""
 
 ROSTER = "roster"
 
@@ -61,7 +70,7 @@ _ALL = frozenset(range(LEADER + 1))
 
 
 def bucket_of(key: KeyLike) -> int:
-    """Return the bucket of a key, from 0 to 127. It is the same in every process and version.
+    """Return the bucket of a key, from 0 to 127. The result is the same in every process and every library version.
 
     The bucket is the first byte of the key's SHA-256 hash, modulo 128. So similar names get unrelated buckets.
 
@@ -71,7 +80,10 @@ def bucket_of(key: KeyLike) -> int:
 
 
 class Ability(enum.IntEnum):
-    """How much of its work a replica can do. The members with the highest ability share the buckets and the lead."""
+    """How much of its work a replica can do.
+
+    Only the members with the highest ability get buckets, and only they can become the leader.
+    """
 
     NONE = 0
     """The replica is stopping, or cannot work at all. It gets no bucket."""
@@ -82,9 +94,10 @@ class Ability(enum.IntEnum):
 
 
 class Member(msgspec.Struct, frozen=True, rename="camel"):
-    """An entry of the table. `renew_time` only identifies the write, and is not compared with a clock.
+    """A member's entry in the table.
 
-    A `lease_duration` of 0 means that the member has left.
+    `renew_time` only identifies the write, and is never compared with a clock. A `lease_duration` of 0 means that the
+    member has left.
     """
 
     identity: str
@@ -96,28 +109,32 @@ class Member(msgspec.Struct, frozen=True, rename="camel"):
 
 class _Roster(msgspec.Struct, frozen=True):
     members: frozenset[str]
-    claim: str  # identifies the write
+    claim: str  # identifies the claim that wrote this roster, so that the roster never has the same value twice
 
 
 Table = dict[str, Member]
 
 
 class ShardCore(ElectorCore):
-    """The state of one replica. Not thread-safe. After each acknowledged write, ask `claim` for a further one."""
+    """The state of one replica. Not thread-safe.
+
+    After each acknowledged write, call `claim` to find out whether a claim should be sent as well.
+    """
 
     def __init__(self, identity: str, config: Config) -> None:
         super().__init__(identity, config)
         self.held: frozenset[int] = frozenset()
         """The buckets that this process may work on until the deadline of its term."""
         self.draining: frozenset[int] = frozenset()
-        """The held buckets that it gives up once they are `drained`."""
+        """The held buckets that this process will give up as soon as they are passed to `drained`."""
         self.ability = Ability.FULL
-        """What the next write tells the other members."""
+        """The ability that the next write announces to the other members."""
         self.table: Table = {}
         """The members as last seen, by the names of their entries."""
         self.name = ""
         """The name of this member's entry. It differs between two processes with the same identity."""
-        self._seen_at: dict[tuple[str, str, str | None], float] = {}  # by uid of the lock, name and text of the entry
+        # When each entry was first seen with its current text, keyed by (uid of the lock, entry name, entry text).
+        self._seen_at: dict[tuple[str, str, str | None], float] = {}
         self._taking: frozenset[int] = frozenset()  # the free buckets that the pending write claims
         self._must_read = False
 
@@ -127,20 +144,23 @@ class ShardCore(ElectorCore):
 
     @property
     def holder(self) -> str:
-        """The leader as last seen, which is a member or a plain elector; empty if there is none."""
+        """The identity of the leader as last seen, or "" if there is none. The leader may be a plain elector."""
         if super().holder != SHARDED:
             return super().holder
         return next((each.identity for each in self.table.values() if each.identity and LEADER in each.buckets), "")
 
     def drained(self, buckets: Iterable[int]) -> bool:
-        """Give up those of `buckets` that are draining; with `Ability.NONE`, all are. Return whether there are any."""
+        """Give up the given buckets if they are draining, and return whether any bucket was given up.
+
+        With `Ability.NONE`, every held bucket except `LEADER` counts as draining.
+        """
         done = (self.held - {LEADER} if self.ability is Ability.NONE else self.draining).intersection(buckets)
         self.held -= done
         self.draining -= done
         return bool(done)
 
     def should_write(self, record: Record) -> bool:
-        """Return True if an attempt would join, take buckets or drain some, judging by `record`."""
+        """Return whether `record` gives this replica a reason to write: to join, take buckets or drain buckets."""
         if self.term is None:
             return record.holder in ("", SHARDED)
         table = {name: member for name, member in self._read(record).items() if member.lease_duration}
@@ -154,7 +174,10 @@ class ShardCore(ElectorCore):
         return self._renewal_of_entry(self._entry(wall, self.held))
 
     def on_read(self, record: Record | None, now: float, wall: int) -> Write | None:
-        """Process the result of a read (None: there is no lock). Returns the write that joins or renews, if any."""
+        """Process the result of a read. Returns the write that joins the table or renews our entry, if any.
+
+        `record` is None if the lock does not exist.
+        """
         self.expire(now)
         self._observe(record, now)
         self._stop_for_rival()
@@ -164,10 +187,11 @@ class ShardCore(ElectorCore):
         return self.begin(now, wall) or self._claim_on(record, now, wall)
 
     def claim(self, now: float, wall: int) -> Write | None:
-        """Return the claim that takes free buckets, removes expired entries or repairs the roster, if one is due.
+        """Return a claim that takes free buckets, removes expired entries or repairs the roster, if one is needed.
 
-        If the claim meets a conflict, a renewal has to follow before the deadline. So if there is no time for two more
-        requests, the members take turns instead of competing.
+        A claim that meets a conflict does not extend the term, so a renewal must still succeed before the deadline.
+        If the time left is too short for both requests, the members avoid conflicts by taking turns: only the member
+        that `_is_next` selects sends a claim.
         """
         self.expire(now)
         if self.term is None or self.observed is None or self._gone or self._must_read:
@@ -182,7 +206,8 @@ class ShardCore(ElectorCore):
     def on_write(self, write: Write, now: float) -> None:
         """See `ElectorCore.on_write`."""
         super().on_write(write, now)
-        # If the response to a claim is lost, our entry is unknown. A renewal might fail, and cost a further request.
+        # If the response to a claim is lost, we do not know what our entry contains. A renewal that tests the old entry
+        # might then fail and waste a request, so the next attempt reads the lock first.
         self._must_read = write.patch is None or ROSTER in write.patch.entries
 
     def on_conflict(self) -> None:
@@ -190,7 +215,7 @@ class ShardCore(ElectorCore):
         self._must_read = False
 
     def on_write_response(self, record: Record, now: float) -> None:
-        """Process the response to the last write: start or extend the term, and hold what the write claimed."""
+        """Process the response to the last write by starting or extending the term and taking the claimed buckets."""
         self.expire(now)
         self._observe(record, now)
         self._stop_for_rival()
@@ -205,14 +230,16 @@ class ShardCore(ElectorCore):
         if LEADER in self._taking or record.version.uid != self.term.token.lease_uid:
             self.term.token = token_of(record)
         self.term.deadline, self._last_confirmed = deadline, stamp
-        if self.ability is not Ability.NONE:  # otherwise the next renewal gives the buckets back
+        if self.ability is not Ability.NONE:  # with Ability.NONE, the next renewal gives the claimed buckets back
             self.held |= self._taking
         self.draining |= self._surplus(self._survivors(now))
 
     def release(self, record: Record | None, wall: int) -> Write | None:
-        """Return the next write with which this member leaves; None if there is none. Call it again with the result.
+        """Return the next write that this member must send to leave the table, or None if no write is needed.
 
-        The member marks its own entry, which no other member's write can prevent. The last one releases the lock.
+        After each write, call this method again with the stored record. A member leaves by setting the lease duration
+        of its own entry to 0, which cannot conflict with the renewals of other members. The last member to leave
+        releases the lock.
         """
         table = {} if record is None else self._read(record)
         if record is None or not self._is_up_to_date(table):
@@ -237,7 +264,10 @@ class ShardCore(ElectorCore):
         return self._write_of(Patch(SHARDED, tested, entries, {"renew_time": entry.renew_time}))
 
     def _claim_on(self, record: Record | None, now: float, wall: int) -> Write:
-        """Return the claim for `record`, which was just observed. It is missing, free, or has the holder `SHARDED`."""
+        """Return a claim based on `record`, which was just observed.
+
+        The lock must be missing (`record` is None), be free to acquire, or have the holder `SHARDED`.
+        """
         entry = self._entry(wall, self.held)
         table = self._survivors(now) | {self.name: entry}
         has_lost_table = record is None or (record.holder == SHARDED and _roster(record) is None)
@@ -261,7 +291,7 @@ class ShardCore(ElectorCore):
         patch = Patch(SHARDED, {name: stored[name] for name in entries if name in stored}, entries, fields)
         if record is not None and record.holder == SHARDED and ROSTER in stored:
             return self._write_of(patch, acquires=self.term is None)
-        # There is no roster to test, so replace the version that was read.
+        # There is no roster that a patch could test, so write the whole record, conditional on the version just read.
         written = patch.apply_to(replace(record or Record(), holder=SHARDED))
         assert written is not None
         return Write(written, None if record is None else record.version, acquires=self.term is None)
@@ -293,7 +323,7 @@ class ShardCore(ElectorCore):
         return Member("", 0, max(longest, self.config.stored_duration), _ALL)
 
     def _survivors(self, now: float) -> Table:
-        """Return the members of the observed table that have neither left nor expired, and this member."""
+        """Return this member, and the other members of the observed table that have neither left nor expired."""
         return {
             name: self.table[name]
             for (_, name, _), seen_at in self._seen_at.items()
@@ -301,7 +331,7 @@ class ShardCore(ElectorCore):
         }
 
     def _stop_for_rival(self) -> None:
-        """End the term if the record that was just observed gives what this member holds to another process."""
+        """End the term if the last observed record shows that the lock or one of our buckets is no longer ours."""
         if self.term is None or self.observed is None or self._gone:
             return
         if (holder := self.observed.holder) != SHARDED:
@@ -316,24 +346,31 @@ class ShardCore(ElectorCore):
         return entry is not None and entry.identity == self.identity and entry.renew_time >= self._last_confirmed
 
     def _is_listed(self) -> bool:
-        """Return True if the observed entry of this member is up to date, so that a renewal adds no bucket to it."""
+        """Return whether our observed entry is up to date and lists all held buckets.
+
+        Only then is it certain that a renewal adds no bucket to the entry.
+        """
         return self._is_up_to_date(self.table) and self.held <= self.table[self.name].buckets
 
     # -- shares ------------------------------------------------------------------------------------------------------
 
     def _shares(self, table: Table) -> dict[str, int]:
-        """Return how many buckets each member with the highest ability should have. They add up to `BUCKETS`."""
+        """Return how many buckets each member with the highest ability should have. The shares add up to `BUCKETS`."""
         abilities = {name: member.ability for name, member in table.items()} | {self.name: self.ability}
         highest = max(abilities.values())
         names = sorted(name for name, ability in abilities.items() if ability == highest != Ability.NONE)
         return {name: len(range(index, BUCKETS, len(names))) for index, name in enumerate(names)}
 
     def _missing(self, table: Table) -> int:
-        """Return how many buckets this member lacks; negative if it has too many."""
+        """Return how many more buckets this member needs to reach its share; negative if it has too many."""
         return self._shares(table).get(self.name, 0) - len(self.held - self.draining - {LEADER})
 
     def _is_next(self, table: Table) -> bool:
-        """Return True if this member is the first that lacks buckets, or the first of all if none lacks any."""
+        """Return whether it is this member's turn to send a claim.
+
+        The turn goes to the first member, ordered by name, that has fewer buckets than its share. If all members have
+        their share, the turn goes to the first member that has a share.
+        """
         shares = self._shares(table)
         lacking = [
             name for name, share in shares.items() if name in table and len(table[name].buckets - {LEADER}) < share
@@ -347,7 +384,8 @@ class ShardCore(ElectorCore):
         return free & {LEADER} | frozenset(sorted(free - {LEADER})[: max(self._missing(table), 0)])
 
     def _surplus(self, table: Table) -> frozenset[int]:
-        if not all(member.identity for member in table.values()):  # no other member could take them
+        # An entry without an identity counts as listing all buckets, so no member could take the buckets we give up.
+        if not all(member.identity for member in table.values()):
             return frozenset()
         kept = sorted(self.held - self.draining - {LEADER}, reverse=True)
         return frozenset(kept[: max(-self._missing(table), 0)])
@@ -357,7 +395,7 @@ class ShardCore(ElectorCore):
         self.held = self.draining = frozenset()
 
 
-@lru_cache(maxsize=2 * BUCKETS)  # each write of the lock changes only one entry
+@lru_cache(maxsize=2 * BUCKETS)  # a write changes only one entry, so the other entries need not be parsed again
 def _member(text: str) -> Member | None:
     try:
         return msgspec.json.decode(text, type=Member)

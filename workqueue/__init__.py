@@ -1,8 +1,8 @@
 """Work queues for controllers, with deduplication, delays, rate limits and priorities.
 
-Use `WorkQueue` with threads and `AsyncWorkQueue` with asyncio; `workqueue.core` holds the rules of both as a pure state
-machine. `workqueue.metrics` exports Prometheus metrics; `workqueue.testing` has a fake clock, and a state machine
-that checks any queue. The queues need only the standard library.
+Use `WorkQueue` with threads and `AsyncWorkQueue` with asyncio. Both queues follow the same rules, which
+`workqueue.core` implements as a pure state machine. `workqueue.metrics` exports Prometheus metrics. `workqueue.testing`
+has a fake clock, and a state machine that can test any work queue. The queues need only the standard library.
 
 .. code-block:: python
 
@@ -65,7 +65,7 @@ __all__ = [
 
 
 def __getattr__(name: str) -> object:
-    """Import `AsyncWorkQueue` on first access: most users never need asyncio, which is slow to import."""
+    """Import `AsyncWorkQueue` on first access, because asyncio is slow to import and most users never need it."""
     if name == "AsyncWorkQueue":
         from workqueue.aio import AsyncWorkQueue
 

@@ -1,10 +1,11 @@
 """`AsyncWorkQueue`: the work queue for asyncio. Its rules are in `workqueue.core`.
 
-It needs no background task: one of the tasks that wait in `get` wakes up when the next delayed item is due.
-`_timer_at` is the due time for which one does so; a task that leaves `get` passes this on to another one.
+The queue needs no background task for delayed items. Instead, one of the tasks that wait in `get` sets its timeout so
+that it wakes up when the next delayed item is due. `_timer_at` stores that due time. When the task leaves `get`, it
+wakes another waiting task, which takes over the timer.
 
-A waiting task is only woken, and takes an item itself once it runs. So a task that is cancelled has taken nothing, and
-wakes the next one instead.
+The queue never hands an item directly to a waiting task. It only wakes the task, which takes an item itself once it
+runs. So a task that is cancelled in between has taken no item, and only has to wake the next waiting task.
 """
 
 from __future__ import annotations
@@ -24,23 +25,26 @@ T = TypeVar("T", bound=Hashable)
 
 
 class _Sleeper:
-    """A waiting task and its event loop. Created by that task; all else happens with the queue's lock held."""
+    """A waiting task and its event loop.
+
+    The task creates this object itself. After that, the object is only changed with the queue's lock held.
+    """
 
     __slots__ = ("due", "event", "loop")
 
     def __init__(self) -> None:
         self.loop = asyncio.get_running_loop()
         self.event = asyncio.Event()
-        self.due = math.inf  # the due time of an item for which it wakes up
+        self.due = math.inf  # the due time of a delayed item, if this task has set its timeout for that item
 
     def wake(self) -> bool:
-        """Wake the task, from any thread. Returns False if its loop is closed, so that it can never run."""
+        """Wake the task, from any thread. Returns False if the task can never run because its loop is closed."""
         try:
             if asyncio.get_running_loop() is self.loop:
                 self.event.set()
                 return True
         except RuntimeError:
-            pass  # a thread without a loop
+            pass  # the calling thread has no running event loop
         try:
             self.loop.call_soon_threadsafe(self.event.set)
         except RuntimeError:
@@ -48,44 +52,47 @@ class _Sleeper:
         return True
 
     def is_collected(self) -> bool:
-        """Called by the task when it ends: return True if the garbage collector ended it, after its loop had stopped.
+        """Return whether the task is being ended by the garbage collector, after its event loop has stopped.
 
-        This may happen in a thread that holds the queue's lock.
+        The task calls this method when it ends. The garbage collector may run in a thread that already holds the
+        queue's lock, so a collected task must not acquire the lock.
         """
         return not self.loop.is_running()
 
 
 class AsyncWorkQueue(QueueShell[T]):
-    """`WorkQueue` for asyncio, with the same rules and methods; those that wait are coroutines.
+    """A work queue for asyncio, with the same rules and methods as `WorkQueue`. The methods that wait are coroutines.
 
     Use `get`, `get_batch`, `processing` and `shut_down_with_drain` in a running event loop. All other methods, such as
-    `add` and `done`, are plain calls that may be made from any thread, including the loop's: they hold a lock for
-    microseconds.
+    `add` and `done`, are synchronous. They hold a lock only for microseconds, so you can call them from any thread,
+    including the thread of the event loop.
 
-    If a task is cancelled in `get`, also by `asyncio.timeout`, no item is lost or left in process. `get` does not yield
-    to the event loop while items are ready, so a worker that awaits nothing else starves other tasks.
+    If a task is cancelled in `get`, for example by `asyncio.timeout`, no item is lost or left in process. `get` does
+    not yield to the event loop while items are ready, so a worker that awaits nothing else starves other tasks.
 
-    A queue can be created without an event loop and shared by tasks of several loops in different threads. Cancel
-    waiting tasks before you close their loop, as `asyncio.run` does: otherwise no item is lost, but other tasks may not
-    be woken when a delayed item is due.
+    A queue can be created without an event loop, and can be shared by tasks of several loops in different threads.
+    Cancel waiting tasks before you close their loop, as `asyncio.run` does. If you do not, the tasks of other loops may
+    not be woken when a delayed item is due, although the item is not lost.
 
-    :param name: name for error messages and the label of the metrics
-    :param rate_limiter: returns the delays of `add_rate_limited`; by default exponential per item, from 5 ms to 1000 s
-    :param clock: measures delays and timeouts; by default a `MonotonicClock`, in tests a `FakeClock`
-    :param metrics: exports the metrics of a queue that has a name; None disables them
-    :param max_priority_age: seconds; None orders strictly by priority
+    :param name: the name of the queue, used in error messages and as the label of the metrics
+    :param rate_limiter: computes the delays of `add_rate_limited`. By default, the delay of an item doubles with each
+        failure, from 5 ms up to 1000 s
+    :param clock: measures delays and timeouts; by default a `MonotonicClock`. Tests can pass a `FakeClock`
+    :param metrics: exports the queue's metrics, provided that the queue has a name; None disables metrics
+    :param max_priority_age: seconds after which a ready item may be returned ahead of items with a higher priority;
+        None orders strictly by priority
     """
 
     def _init_waiting(self) -> None:
-        self._available: OrderedDict[_Sleeper, None] = OrderedDict()  # the `_getters`, longest waiting first
+        self._available: OrderedDict[_Sleeper, None] = OrderedDict()  # the tasks that wait in `get`, oldest first
         self._drained: list[_Sleeper] = []
 
     async def get(self, timeout: float | None = None) -> T:
-        """Return the next item, and wait until there is one. Call `done` when it is processed.
+        """Wait until an item is ready, and return it. Call `done` when you have processed the item.
 
-        :param timeout: seconds; None waits without limit, 0 or less does not wait
-        :raises ShutDown: the queue was shut down and no item is ready, even if one is pending: the worker that calls
-            `done` for it is expected to get it
+        :param timeout: seconds to wait for an item; None waits without limit, and 0 or less does not wait
+        :raises ShutDown: the queue was shut down and no item is ready. This is raised even if an item in process will
+            become ready again, because the worker that calls `done` for that item is expected to call `get` next
         :raises GetTimeout: no item became ready in time
         """
         self._acquire()
@@ -100,7 +107,9 @@ class AsyncWorkQueue(QueueShell[T]):
         return entry.item
 
     async def get_batch(self, limit: int, timeout: float | None = None) -> list[T]:
-        """Return up to `limit` items in the order of `get`. Waits for the first one like `get`, never for more.
+        """Return up to `limit` items, in the order in which `get` would return them.
+
+        If no item is ready, this method waits like `get`. It never waits for more items to fill the batch.
 
         :param limit: the largest number of items to return, at least 1
         :param timeout: seconds to wait for an item; None waits without limit
@@ -121,14 +130,14 @@ class AsyncWorkQueue(QueueShell[T]):
             self.done(item)
 
     def processing(self, timeout: float | None = None) -> AbstractAsyncContextManager[T]:
-        """Return an async context manager: calls `get` on entry, yields the item, and always calls `done` on exit.
+        """Return an async context manager that calls `get` on entry, yields the item, and always calls `done` on exit.
 
         :param timeout: seconds to wait for an item; None waits without limit
         """
         return self._process(timeout)
 
     async def _wait(self, limit: int, timeout: float | None) -> list[QueueEntry[T]]:
-        """Wait for a ready entry, then take up to `limit`."""
+        """Wait until an entry is ready, then take up to `limit` entries."""
         me = _Sleeper()
         until: float | None = None
         try:
@@ -163,7 +172,7 @@ class AsyncWorkQueue(QueueShell[T]):
             self._timer_at = me.due = due
 
     def _leave(self, me: _Sleeper) -> None:
-        if me in self._available:  # it was not woken by the queue
+        if me in self._available:  # the queue did not wake this task, so the task is still registered
             del self._available[me]
             self._getters -= 1
         self._clear_timer(me)
@@ -174,10 +183,11 @@ class AsyncWorkQueue(QueueShell[T]):
         sleeper.due = math.inf
 
     async def shut_down_with_drain(self, timeout: float | None = None) -> bool:
-        """Shut down like `shut_down`, then wait until all ready, pending and running items are done.
+        """Shut down like `shut_down`, then wait until the workers have processed all remaining items.
 
-        The workers must continue to call `get` and `done`. Returns True when all items are done, False if `timeout`
-        seconds have passed or `shut_down` was called in the meantime.
+        The remaining items are those that are ready, pending or in process, so the workers must continue to call `get`
+        and `done`. Returns True when all items are done. Returns False if `timeout` seconds pass first, or if
+        `shut_down` is called in the meantime.
 
         :param timeout: seconds to wait for the workers; None waits without limit
         """
@@ -199,7 +209,7 @@ class AsyncWorkQueue(QueueShell[T]):
         finally:
             if not me.is_collected():
                 with self._lock:
-                    if me in self._drained:  # it was not woken by the queue
+                    if me in self._drained:  # the queue did not wake this task, so the task is still registered
                         self._drained.remove(me)
 
     def _wake_getter(self) -> None:

@@ -1,14 +1,17 @@
 """`checked`: a decorator that checks the arguments of each call against their annotations.
 
-Without a check, the text "false" switches a flag on, a single name is read as a list of letters, and an ``async def``
-callback is called but never runs. So constructors, registrations and requests raise a TypeError that names the
-argument, what is allowed and what was given. Hot paths such as `WorkQueue.add` are not checked.
+Without a check, the string "false" turns a flag on, a single name is treated as a list of characters, and an
+``async def`` callback is called but never runs. So constructors, methods that register callbacks and methods that send
+requests check their arguments. They raise a TypeError that names the argument, the allowed values and the given value.
+Hot paths such as `WorkQueue.add` are not checked.
 
-Each annotation becomes a `Rule` at the first call of its function. The rules are stricter than a type checker where
-Python would hide a mistake: a bool is not a number, a string or a dict is not a list, and a callback may be async or
-a generator only if its annotation says so. Ranges of values are checked by the functions themselves.
+When a function is first called, each of its annotations is converted to a `Rule`. The rules are stricter than a type
+checker in cases where Python would hide a mistake. A bool is not accepted as a number, and a string or a dict is not
+accepted as a list. A callback may be async or a generator only if its annotation says so. The rules do not check
+ranges of values, which the functions check themselves.
 
-All packages of the distribution use this module. It lives here because `workqueue` is the one that the others import.
+All packages of the distribution use this module. It is part of `workqueue` because the other packages import
+`workqueue` anyway.
 """
 
 from __future__ import annotations
@@ -30,13 +33,19 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True)
 class Rule:
-    """The values that an argument allows. In ``Annotated[T, Rule(...)]``, the rule replaces the one for `T`."""
+    """The values that an argument allows.
+
+    To override the rule that would be derived from a type `T`, annotate the argument with ``Annotated[T, Rule(...)]``.
+    """
 
     expected: str
     """Describes the allowed values. In an error message, this text follows the word "expected"."""
     accepts: Callable[[Any], bool]
     types_of_choices: tuple[type, ...] = ()
-    """If the rule lists choices, such as "merge" and "json", then another value of the same type is a ValueError."""
+    """The types of the choices, if the rule allows only fixed choices such as "merge" and "json".
+
+    A wrong value that has one of these types raises ValueError instead of TypeError.
+    """
 
 
 ANYTHING = Rule("anything", lambda value: True)
@@ -56,9 +65,9 @@ _GENERATOR_RESULTS = (abc.Iterable, abc.Iterator)
 
 
 class Checker:
-    """A decorator that checks arguments. On a class, such as a dataclass, it checks those of the constructor.
+    """A decorator that checks arguments. Applied to a class, such as a dataclass, it checks the constructor.
 
-    :param show: returns the text for a wrong value in an error message
+    :param show: formats a rejected value for the error message
     """
 
     def __init__(self, show: Callable[[object], str]) -> None:
@@ -82,7 +91,7 @@ class Checker:
 
         @functools.wraps(function)
         def check_and_call(*args: Any, **kwargs: Any) -> Any:
-            __tracebackhide__ = True  # pytest then shows the caller's line
+            __tracebackhide__ = True  # makes pytest hide this frame and show the caller's line
             if (wrong := parameters().first_wrong(args, kwargs)) is None:
                 return function(*args, **kwargs)
             argument, value, rule = wrong
@@ -106,7 +115,8 @@ checked = Checker(reprlib.repr)
 def not_coroutine(result: T, argument: str) -> T:
     """Return the result of a callback. Raises TypeError if the result is a coroutine, which nobody would await.
 
-    `checked` rejects an ``async def`` function, but cannot know that a lambda or a decorator will call one.
+    `checked` rejects an ``async def`` callback, but it cannot detect a lambda or a decorator that calls an async
+    function. This function covers those cases.
     """
     if isinstance(result, CoroutineType):
         result.close()
@@ -148,7 +158,8 @@ class Parameters:
                 if not rule.accepts(value):
                     return name, value, rule
         for name, value in kwargs.items():
-            if self._has_options and name not in self.by_keyword:  # Python accepts any keyword for **options
+            # Python accepts any keyword for **options, so unknown keywords have to be rejected here.
+            if self._has_options and name not in self.by_keyword:
                 known = ", ".join(keyword for keyword in self.by_keyword if keyword not in ("self", "cls"))
                 raise TypeError(f"{self._name}() got an unexpected keyword argument {name!r}; it takes {known}")
             rule = self.by_keyword.get(name, ANYTHING)
@@ -183,7 +194,7 @@ def rule_for(annotation: Any) -> Rule:
 
 
 def _alternatives(annotation: Any) -> list[Rule]:
-    """Return a flat list of rules, so that ``bool | None`` reads "True, False or None"."""
+    """Return one rule per alternative of a union, so that ``bool | None`` is described as "True, False or None"."""
     if annotation is bool:
         return [_literal(True), _literal(False)]
     if get_origin(annotation) is Literal:
@@ -235,7 +246,8 @@ def _list(container: type[Any], item: Rule) -> Rule:
         # A string would be iterated character by character, and a dict key by key.
         if not isinstance(value, container) or isinstance(value, str | bytes | Mapping):
             return False
-        return isinstance(value, abc.Iterator) or all(map(item.accepts, value))  # an iterator would be used up
+        # The items of an iterator are not checked, because checking them would consume the iterator.
+        return isinstance(value, abc.Iterator) or all(map(item.accepts, value))
 
     return Rule("a list" if item is ANYTHING else f"a list (each item {item.expected})", accepts)
 
@@ -249,14 +261,17 @@ def _callback(parameters: Any, result: Any) -> Rule:
 
 
 def _is_factory(function: Any, result: Any) -> bool:
-    """Whether `function` makes a callback instead of being one, as in ``predicates=[field_changed]``."""
+    """Return whether `function` is a factory of callbacks that was passed by mistake instead of a callback.
+
+    An example is ``predicates=[field_changed]``, where the user forgot to call `field_changed`.
+    """
     if isinstance(function, type):
-        return result in (None, NoneType)  # the instance would be thrown away
+        return result in (None, NoneType)  # calling the class would only create an instance that nobody uses
     if not inspect.isfunction(function) or result in (Any, object) or _may_return(result, [abc.Callable]):
         return False
     try:
         returned = _evaluate(inspect.signature(function).return_annotation, function)
-    except Exception:  # noqa: BLE001 - the annotation is the user's, and need not be valid at run time
+    except Exception:  # noqa: BLE001 - the user's annotation may be impossible to evaluate at run time
         return False
     return get_origin(returned) is abc.Callable
 
@@ -275,12 +290,12 @@ def _protocol(protocol: type[Any]) -> Rule:
 
 
 def _is_mock(value: object) -> bool:
-    """Whether `value` comes from `unittest.mock`. In a user's unit test, a mock may stand for any instance."""
+    """Return whether `value` comes from `unittest.mock`. Users' unit tests may pass a mock in place of any instance."""
     return any(cls.__module__ == "unittest.mock" for cls in type(value).__mro__)
 
 
 def _method(function: Callable[..., Any]) -> tuple[int, list[str], Any]:
-    """Return the number of positional arguments, the keywords and the result that a method of a protocol requires."""
+    """Describe a method of a protocol: its number of positional arguments, its required keywords and its result."""
     signature = inspect.signature(function)
     _self, *required = (each for each in signature.parameters.values() if each.default is each.empty)
     count = sum(each.kind in (each.POSITIONAL_ONLY, each.POSITIONAL_OR_KEYWORD) for each in required)
@@ -290,7 +305,11 @@ def _method(function: Callable[..., Any]) -> tuple[int, list[str], Any]:
 
 
 def _can_call(function: Any, count: int | None, keywords: Iterable[str], result: Any) -> bool:
-    """Whether `function` takes these arguments, and a call runs its body or returns what `result` allows."""
+    """Return whether `function` can be called with `count` positional arguments and with `keywords`.
+
+    Calling an async function or a generator function does not run its body. Such a function is therefore accepted only
+    if the expected return type, `result`, is an awaitable or an iterable, respectively.
+    """
     if not callable(function):
         return False
     for code in (function, type(function).__call__):
@@ -301,7 +320,7 @@ def _can_call(function: Any, count: int | None, keywords: Iterable[str], result:
         if inspect.isasyncgenfunction(code):
             return False
     try:
-        # A decorator may supply arguments, so the signature of the function that it wraps does not count.
+        # A decorator may supply some arguments itself, so check the wrapper's signature, not the wrapped function's.
         signature = inspect.signature(function, follow_wrapped=False)
     except ValueError:  # some functions written in C have no signature
         return True
@@ -319,7 +338,7 @@ def _may_return(result: Any, classes: Sequence[object]) -> bool:
 
 
 def _evaluate(annotation: Any, function: Callable[..., Any]) -> Any:
-    """Evaluate an annotation. It counts as Any if it is missing, or if only type checkers import one of its names."""
+    """Evaluate an annotation. Returns Any if it is missing, or uses a name that is imported only for type checking."""
     if annotation is inspect.Parameter.empty:
         return Any
     try:
@@ -334,7 +353,10 @@ def _type_name(annotation: Any) -> str:
 
 
 def _class_name(cls: type[Any]) -> str:
-    """Return the name of a class. asyncio and informers have an Event too, so that of threading gets its module."""
+    """Return the name of a class for an error message.
+
+    Classes from `threading` are prefixed with their module, because asyncio and informers also have a class Event.
+    """
     return f"threading.{cls.__name__}" if cls.__module__ == "threading" else cls.__name__
 
 

@@ -1,7 +1,8 @@
-"""The `Clock` protocol, which lets tests replace time, the real monotonic clock, and `Deadline`.
+"""The `Clock` protocol, its real implementation `MonotonicClock`, and `Deadline`.
 
-Pure code takes the time as an argument; everything else reads a clock that is passed in, which tests replace with
-`workqueue.testing.FakeClock`. Waiting is part of the protocol, since a fake clock must wake up the threads that wait.
+The pure state machines take the current time as an argument. All other code reads the time from a clock that is passed
+in, so that tests can substitute `workqueue.testing.FakeClock`. The protocol also has methods for waiting, because a
+fake clock must wake up the waiting threads when a test advances it.
 """
 
 from __future__ import annotations
@@ -16,35 +17,40 @@ if TYPE_CHECKING:
 
 
 class Clock(Protocol):
-    """A monotonic clock in seconds, with which threads and tasks can wait.
+    """A monotonic clock that measures seconds, and on which threads and tasks can wait.
 
-    Its zero is arbitrary: only differences are meaningful. All methods may be called from any thread.
+    The clock starts at an arbitrary value, so only differences between two readings are meaningful. All methods may be
+    called from any thread.
     """
 
     def now(self) -> float:
         """Return the current time in seconds. Never goes backwards."""
 
     def wait(self, condition: threading.Condition, timeout: float | None) -> bool:
-        """Wait on `condition`, which the caller holds, until it is notified (True) or `timeout` seconds pass (False).
+        """Wait until `condition` is notified or `timeout` seconds pass. Returns False if the wait timed out.
 
-        None waits without limit; NaN raises ValueError. The timeout counts from the caller's last call of `now()`, if
-        it made one just before. Like any wait on a condition it may return early, so call it in a loop that checks the
-        condition.
+        If the caller called `now()` just before, the timeout counts from that call. A timeout of NaN raises ValueError.
+        Like any wait on a condition variable, this method may return early, so call it in a loop that checks what you
+        are waiting for.
 
-        :param condition: released during the wait, and held again on return
+        :param condition: must be held by the caller. It is released during the wait, and held again on return
         :param timeout: seconds on this clock; None waits without limit
         """
 
     async def wait_async(self, event: asyncio.Event, timeout: float | None) -> bool:
-        """Wait until `event` is set (True) or `timeout` seconds pass (False), in the running asyncio loop.
+        """Wait in the running event loop until `event` is set or `timeout` seconds pass. Returns False on a timeout.
 
-        :param event: is left set
+        :param event: the event to wait for; this method does not clear it
         :param timeout: seconds on this clock; None waits without limit
         """
 
 
 def validate_seconds(seconds: float, argument: str = "timeout") -> float:
-    """Return `seconds`. Raises TypeError for a timedelta or "30s", and ValueError for NaN, which would never expire."""
+    """Check that `seconds` is a number, and return it.
+
+    Raises TypeError for a value such as a timedelta or "30s". Raises ValueError for NaN, because a timeout of NaN would
+    never expire.
+    """
     try:
         if math.isnan(seconds):
             raise ValueError(f"{argument} must be a number, not NaN")
@@ -54,14 +60,17 @@ def validate_seconds(seconds: float, argument: str = "timeout") -> float:
 
 
 def validate_delay(seconds: float, argument: str) -> float:
-    """Like `validate_seconds`, but also raises ValueError if `seconds` is negative or infinite."""
+    """Check and return `seconds` like `validate_seconds`, but also raise ValueError if it is negative or infinite."""
     if not 0 <= validate_seconds(seconds, argument) < math.inf:
         raise ValueError(f"{argument} must be at least 0 and finite, not {seconds!r}")
     return seconds
 
 
 def validate_time_limit(seconds: float | None, argument: str) -> None:
-    """Raise ValueError unless `seconds` is above 0, or None for no limit. With 0, every attempt would time out."""
+    """Raise ValueError unless `seconds` is above 0 or is None, which means no limit.
+
+    A limit of 0 is rejected because every attempt would time out.
+    """
     if seconds is not None and not seconds > 0:
         raise ValueError(f"{argument} must be above 0, not {seconds!r}")
 
@@ -69,7 +78,7 @@ def validate_time_limit(seconds: float | None, argument: str) -> None:
 class MonotonicClock(Clock):
     """The machine's monotonic clock (`time.monotonic`). It stops while the machine is suspended."""
 
-    # The builtin itself, without a method around it, since queues read the clock on every operation.
+    # Queues read the clock in every operation, so `now` is the builtin itself, which saves a method call.
     now = staticmethod(time.monotonic)
 
     def wait(self, condition: threading.Condition, timeout: float | None) -> bool:
@@ -78,7 +87,7 @@ class MonotonicClock(Clock):
         return condition.wait(min(max(validate_seconds(timeout), 0.0), threading.TIMEOUT_MAX))
 
     async def wait_async(self, event: asyncio.Event, timeout: float | None) -> bool:
-        import asyncio  # here, because most users never need asyncio, which is slow to import
+        import asyncio  # imported lazily, because asyncio is slow to import and most users never need it
 
         if timeout is None:
             return await event.wait()
@@ -90,9 +99,9 @@ class MonotonicClock(Clock):
 
 
 class Deadline:
-    """The end of a call that may wait several times, `timeout` seconds from now. None means no limit.
+    """A deadline `timeout` seconds from now, for a call that may wait several times but has one overall timeout.
 
-    Measures real time unless it gets another clock.
+    A `timeout` of None means no limit. The deadline is measured in real time unless you pass a `clock`.
     """
 
     def __init__(self, timeout: float | None, clock: Clock | None = None) -> None:

@@ -1,15 +1,23 @@
-"""The rules of the work queue as a pure state machine: which items are ready, waiting or in process, and which is next.
+"""The rules of the work queue as a pure state machine, which tracks the state of each item and chooses the next item.
 
-It takes the time as an argument, starts no thread, reads no clock and takes no lock: `WorkQueue` wraps it, and a test
-can execute it step by step. `now` must never go backwards from one call to the next.
+The state machine starts no thread, reads no clock and takes no lock. `WorkQueue` wraps it, and a test can execute it
+step by step. The caller passes the current time as `now`, which must never go backwards from one call to the next.
 
-An item is queued at most once: it is *ready*, *waiting* (due later) or *pending* (due, but still in process, so it
-becomes ready after `done`). In addition it may be *in process*, from `get` until `done`.
+An item is queued at most once. A queued item is in one of three states:
 
-Ready entries are kept in the order in which they became ready, which ageing uses too. While all of them have the same
-priority, that is also the order of the queue. When a second priority appears, they are kept in one class per priority
-as well, until no entry is ready. So a queue without priorities does not pay for them, and the change costs at most one
-step per entry.
+- *ready*: `get` can return the item now.
+- *waiting*: the item was added with a delay, and is not due yet.
+- *pending*: the item is due, but a worker is still processing it. The item becomes ready when the worker calls `done`.
+
+In addition, an item is *in process* from `get` until `done`. That period is called a *run* of the item.
+
+Items with a higher priority are returned first. *Ageing* keeps the other items from starving: from time to time, `get`
+returns the item that has been ready longest, if it has been ready for more than `max_priority_age` seconds.
+
+Ready entries are kept in the order in which they became ready. As long as all ready entries have the same priority,
+`get` returns them in that order. When a second priority appears, the entries are also grouped into one *priority class*
+per priority, until no entry is ready any more. So a queue that uses no priorities spends no time on priority classes,
+and creating the classes takes at most one step per entry.
 """
 
 from __future__ import annotations
@@ -30,12 +38,12 @@ __all__ = ["AGEING_INTERVAL", "QueueEntry", "QueueState", "Statistics", "require
 T = TypeVar("T")
 
 AGEING_INTERVAL = 8
-"""At most one in this many calls of `get` returns the longest-ready item instead of the one with highest priority."""
+"""Ageing overrides the priorities in at most one of this many consecutive calls of `get`."""
 
 
 @dataclass(frozen=True, slots=True)
 class Statistics:
-    """A snapshot of a queue. Counters start at its creation; durations are in seconds."""
+    """A snapshot of a queue's statistics. Counters start when the queue is created, and durations are in seconds."""
 
     ready: int
     """Items that `get` can return now."""
@@ -44,41 +52,42 @@ class Statistics:
     processing: int
     """Items in process: returned by `get` and not yet `done`."""
     pending: int
-    """Items in process that will be ready again after `done`."""
+    """Items that were added again while in process, and that will become ready after `done`."""
     adds: int
-    """How often an item became ready or pending; adding one that already is does not count."""
+    """How often an item became ready or pending. Adding an item that is already ready or pending does not count."""
     retries: int
     """Calls of `add_after` and `add_rate_limited`."""
     gets: int
     """Items that `get` and `get_batch` have returned."""
     aged: int
-    """Items returned because they were ready longest, not because of their priority."""
+    """Items that `get` returned ahead of their turn in the priority order, because they had been ready longest."""
     cancelled: int
     """Entries removed by `cancel`."""
     dropped: int
-    """Items added after shutdown, and items that were waiting at shutdown."""
+    """Items that were dropped because they were added after shutdown, or were not yet due at shutdown."""
     oldest_age: float
-    """How long the longest-ready item has been ready; 0 if there is none."""
+    """How long the oldest ready item has been ready, or 0 if no item is ready."""
     unfinished_seconds: float
     """The time since `get`, summed over the items in process."""
     longest_processing: float
-    """The longest time since `get` of an item in process."""
+    """The time since `get` for the item that has been in process longest."""
     shutting_down: bool
 
 
 class QueueEntry(Generic[T]):
     """An item in the queue, from `add` to `done`.
 
-    It has no `__init__`, which would make `add` 25% slower; the code that creates one sets the attributes.
+    The class has no `__init__`, because calling it would make `add` 25% slower. The code that creates an entry sets the
+    attributes itself.
     """
 
     __slots__ = ("item", "priority", "queued_at", "ready_at", "started_at")
 
     item: T
     priority: int
-    queued_at: float  # when it was added or, if that is later, due
-    ready_at: float  # the same or, if the item was pending, when its previous run was done
-    started_at: float  # set when it is in process
+    queued_at: float  # when the item was added or, for a delayed item, when it became due
+    ready_at: float  # equals `queued_at`, except that a pending item becomes ready when its previous run is done
+    started_at: float  # when `get` returned the item; not set before then
 
 
 def _entry(item: T, priority: int, at: float) -> QueueEntry[T]:
@@ -90,7 +99,11 @@ def _entry(item: T, priority: int, at: float) -> QueueEntry[T]:
 
 
 class _Wait(Generic[T]):
-    """An item that is due later. Its heap entry is the one with the same `order`; any other is stale."""
+    """A waiting item, which is due later.
+
+    The heap may have several entries for the item. Only the entry whose order number equals `order` is valid, and the
+    other entries are stale.
+    """
 
     __slots__ = ("due", "item", "order", "priority")
 
@@ -104,7 +117,7 @@ class _Wait(Generic[T]):
 class QueueState(Generic[T]):
     """The state of one queue. Not thread-safe: the caller holds a lock around each call.
 
-    :param max_priority_age: see `WorkQueue`; None turns ageing off.
+    :param max_priority_age: seconds after which ageing may choose a ready item (see `WorkQueue`); None turns ageing off
     """
 
     def __init__(self, *, max_priority_age: float | None = 30.0, name: str = "") -> None:
@@ -117,9 +130,10 @@ class QueueState(Generic[T]):
         self._pending: dict[T, QueueEntry[T]] = {}  # the next runs of items in process
         self._waiting: dict[T, _Wait[T]] = {}
         self._heap: list[tuple[float, int, _Wait[T]]] = []
-        # Either there are no classes, and all ready entries have this priority ...
+        # While `_classes` is empty, all ready entries have this priority.
         self._only_priority = 0
-        # ... or each ready entry is also in its class. No class is empty; `_priorities` lists them in ascending order.
+        # Once priorities differ, each ready entry is also stored in the class for its priority. Empty classes are
+        # removed. `_priorities` has the keys of `_classes` in ascending order.
         self._classes: dict[int, OrderedDict[T, QueueEntry[T]]] = {}
         self._priorities: list[int] = []
         self._order = 0
@@ -132,7 +146,7 @@ class QueueState(Generic[T]):
     def add(self, item: T, priority: int | None, now: float) -> bool:
         """Make `item` ready now. Returns True if it became ready, so that a waiting `get` should be woken."""
         if priority is not None:
-            priority = index(priority)  # a value that cannot be compared with others would break the order
+            priority = index(priority)  # reject non-integers, which might not be comparable with other priorities
         if self.shutting_down:
             self._dropped += 1
             return False
@@ -140,7 +154,7 @@ class QueueState(Generic[T]):
             self._promote(now)
         ready = self._ready
         try:
-            already = item in ready  # faster than `get`, and nearly always False
+            already = item in ready  # faster than `ready.get(item)`, and the item is nearly always absent
         except TypeError:
             require_hashable(item, self._name)
             raise
@@ -159,7 +173,7 @@ class QueueState(Generic[T]):
         if self._waiting:
             priority = self._stop_waiting(item, priority)
         self._adds += 1
-        # Same as `_make_ready(_entry(item, priority, now))`, inlined because nearly all adds come here.
+        # Same as `_make_ready(_entry(item, priority, now))`, inlined for speed because nearly all adds take this path.
         ready[item] = entry = QueueEntry()
         entry.item = item
         entry.priority = priority
@@ -171,7 +185,10 @@ class QueueState(Generic[T]):
         return True
 
     def add_after(self, item: T, delay: float, priority: int | None, now: float) -> bool:
-        """Make `item` ready after `delay` seconds. Returns True if it is ready now or due before all others."""
+        """Make `item` ready after `delay` seconds.
+
+        Returns True if the item became ready at once, or if it is now due before all other waiting items.
+        """
         due = now + validate_seconds(delay, "delay")
         if priority is not None:
             priority = index(priority)
@@ -214,7 +231,10 @@ class QueueState(Generic[T]):
         return earliest
 
     def _add_rerun(self, running: QueueEntry[T], priority: int, now: float) -> None:
-        """Make an item in process pending, so that it is ready again after `done`; replaces a waiting entry."""
+        """Make an item that is in process pending, so that it becomes ready again after `done`.
+
+        If the item also has a waiting entry, that entry is removed.
+        """
         priority = self._stop_waiting(running.item, priority)
         rerun = self._pending.get(running.item)
         if rerun is None:
@@ -224,7 +244,7 @@ class QueueState(Generic[T]):
             rerun.priority = priority
 
     def _stop_waiting(self, item: T, priority: int) -> int:
-        """Remove the waiting entry of `item`, if any. Returns the higher of `priority` and that of the entry."""
+        """Remove the waiting entry of `item`, if any. Returns the higher of `priority` and the entry's priority."""
         wait = self._waiting.get(item)
         if wait is None:
             return priority
@@ -241,7 +261,10 @@ class QueueState(Generic[T]):
     # -- priorities --------------------------------------------------------------------------------------------------
 
     def _open_classes(self, entry: QueueEntry[T]) -> None:
-        """Start to keep classes, because the latest ready entry has another priority than those before it, if any."""
+        """Create the priority classes, because `entry` has just become ready with a different priority.
+
+        If `entry` is the only ready entry, no classes are needed, and only its priority is recorded.
+        """
         if len(self._ready) == 1:
             self._only_priority = entry.priority
             return
@@ -287,7 +310,10 @@ class QueueState(Generic[T]):
         return math.inf
 
     def promote(self, now: float) -> bool:
-        """Make items that are due ready, or pending if they are in process. Returns True if any item is ready."""
+        """Promote the waiting items that are due, and return whether any item is ready.
+
+        A promoted item becomes ready, or pending if it is in process.
+        """
         if self._heap:
             self._promote(now)
         return bool(self._ready)
@@ -305,7 +331,7 @@ class QueueState(Generic[T]):
                 self._make_ready(_entry(wait.item, wait.priority, due))
             else:
                 self._add_rerun(running, wait.priority, due)
-        # Most of the remaining heap entries may be stale now.
+        # Now that the due items have left the heap, most of its remaining entries may be stale.
         self._sweep_heap()
 
     # -- processing --------------------------------------------------------------------------------------------------
@@ -332,12 +358,15 @@ class QueueState(Generic[T]):
             entry = self._choose(now) if self._classes else ready.popitem(False)[1]
             entry.started_at = now
             processing[entry.item] = entry
-            self._gets += 1  # in the loop, since ageing depends on it
+            self._gets += 1  # counted per entry, because `_choose` uses the count to decide when ageing applies
             entries.append(entry)
         return entries
 
     def _choose(self, now: float) -> QueueEntry[T]:
-        """Remove and return the longest-ready entry if ageing selects it, otherwise the first of highest priority."""
+        """Remove and return the next ready entry.
+
+        Normally this is the first entry of the highest priority. When ageing applies, it is the oldest ready entry.
+        """
         if self._gets - self._gets_when_aged >= AGEING_INTERVAL - 1:
             aged = self._choose_aged(now)
             if aged is not None:
@@ -356,9 +385,9 @@ class QueueState(Generic[T]):
         if not now - oldest.ready_at > self._max_age:
             return None
         if oldest is next(iter(self._classes[self._priorities[-1]].values())):
-            return None  # it is next anyway
+            return None  # the oldest entry is also first by priority, so ageing is not needed
         self._aged += 1
-        self._gets_when_aged = self._gets + 1  # includes this one
+        self._gets_when_aged = self._gets + 1  # the caller has not counted the current `get` yet
         del self._ready[oldest.item]
         self._leave_class(oldest)
         return oldest
@@ -366,7 +395,7 @@ class QueueState(Generic[T]):
     def done(self, item: T, now: float) -> tuple[QueueEntry[T], bool]:
         """End the processing of `item`. Returns its entry, and True if it was pending and is ready again."""
         if self._heap:
-            self._promote(now)  # first, because this item may have become due while it was in process
+            self._promote(now)  # promote first, because this item may have become due while it was in process
         entry = self._processing.pop(item, None)
         if entry is None:
             raise NotProcessing(item, self._name)
@@ -380,7 +409,7 @@ class QueueState(Generic[T]):
     def cancel(self, item: T, now: float) -> bool:
         """Remove the queued entry of `item` (ready, waiting or pending). Returns True if there was one."""
         if self._heap:
-            self._promote(now)  # first, because items that are due by now count as added
+            self._promote(now)  # promote first, so that an item that is already due is still counted in `adds`
         if (entry := self._ready.pop(item, None)) is not None:
             if self._classes:
                 self._leave_class(entry)
@@ -392,7 +421,7 @@ class QueueState(Generic[T]):
         return True
 
     def shut_down(self, now: float) -> None:
-        """Ignore further adds and drop waiting items, which are counted. Items that are due by now stay."""
+        """Ignore further adds, and drop the items that are not yet due, counting them in `Statistics.dropped`."""
         self._promote(now)
         self.shutting_down = True
         self._dropped += len(self._waiting)
@@ -403,7 +432,7 @@ class QueueState(Generic[T]):
 
     @property
     def idle(self) -> bool:
-        """True if no item is ready or in process. After shutdown this does not change any more."""
+        """True if no item is ready or in process. A queue that is idle after shutdown stays idle."""
         return not self._ready and not self._processing
 
     def ready_count(self) -> int:
@@ -415,9 +444,9 @@ class QueueState(Generic[T]):
         return item in self._ready or item in self._processing or item in self._waiting
 
     def priority(self, item: T) -> int:
-        """Return the priority of an item's current run or, if it is not in process, of its queued entry.
+        """Return the priority with which an item is being processed, or else the priority with which it is queued.
 
-        Raises `UnknownItem` if it has neither.
+        Raises `UnknownItem` if the item is neither in process nor queued.
         """
         entry = self._processing.get(item) or self._ready.get(item) or self._waiting.get(item)
         if entry is None:
@@ -448,7 +477,10 @@ class QueueState(Generic[T]):
     # -- stale heap entries ------------------------------------------------------------------------------------------
 
     def slots(self) -> dict[str, tuple[int, int]]:
-        """Return the total and the live entries of each internal data structure, for tests and debugging."""
+        """Return how many entries each internal data structure has, and how many of those entries are not stale.
+
+        This method is meant for tests and debugging.
+        """
         return {
             "waiting": (len(self._heap), len(self._waiting)),
             "priority": (sum(len(entries) for entries in self._classes.values()) or len(self._ready), len(self._ready)),

@@ -35,13 +35,14 @@ class _ItemError(WorkQueueError):
         self.item = item
         self.queue = queue
 
-    def __str__(self) -> str:  # formatted lazily: a queue raises with its lock held, and must not call the item's repr
+    # The message is formatted lazily, because a queue raises with its lock held and must not call the item's repr then.
+    def __str__(self) -> str:
         where = f"work queue {self.queue!r}: " if self.queue else ""
         return where + self._problem.format(repr(self.item))
 
 
 class NotProcessing(_ItemError, ValueError):
-    """`done` was called for an item that is not being processed: twice, or without `get`."""
+    """`done` was called for an item that is not being processed, either a second time or without a preceding `get`."""
 
     _problem = "item {} is not being processed"
 

@@ -1,8 +1,9 @@
-"""Repairs objects in the child after `os.fork`.
+"""Makes objects safe to use in the child process after `os.fork`.
 
-The child has only the thread that forked. Locks that other threads held stay locked, and sockets are shared with the
-parent. An object that has threads, locks or sockets registers a function that makes its copy safe. The registry is
-module state because a fork concerns the whole process, and Python cannot unregister a fork handler.
+The child has only the thread that called `fork`. Locks that other threads held stay locked, and sockets are shared with
+the parent. So an object that has threads, locks or sockets registers a function that repairs the child's copy of the
+object. The registry of these functions is global, because a fork affects the whole process, and because Python cannot
+unregister a fork handler.
 """
 
 from __future__ import annotations
@@ -20,18 +21,22 @@ _repairs: WeakKeyDictionary[Any, Callable[[Any], None]] = WeakKeyDictionary()
 
 
 def after_fork(owner: T, repair: Callable[[T], None]) -> None:
-    """Call ``repair(owner)`` in every child that is forked while `owner` exists. Each owner has one such function.
+    """Call ``repair(owner)`` in every child process that is forked while `owner` exists.
 
-    :param owner: must be fully initialized, because another thread may fork at once
-    :param repair: must not take an inherited lock, nor refer to `owner` as a bound method does
+    Each owner has only one repair function, so a second registration replaces the first.
+
+    :param owner: the object to repair. It must be fully initialized, because another thread may fork at any moment
+    :param repair: repairs the object in the child. The function must not acquire a lock inherited from the parent. It
+        also must not hold a reference to `owner`, as a bound method does, or `owner` would never be freed
     """
     _repairs[owner] = repair
 
 
 def disown_socket(sock: socket.socket) -> None:
-    """Make this process's copy of a socket look closed by the peer. Other processes can still use theirs.
+    """Make this process's copy of a socket behave as if the peer had closed it. Other processes are not affected.
 
-    The descriptor is replaced instead of closed: objects that still know its number must not reach an unrelated file.
+    The file descriptor is redirected to a dead socket instead of being closed. The number of a closed descriptor could
+    be reused, and objects that still have that number would then access an unrelated file.
     """
     if sock.fileno() != -1:
         replacement, peer = socket.socketpair()
@@ -40,7 +45,7 @@ def disown_socket(sock: socket.socket) -> None:
 
 
 def _repair_all() -> None:
-    with ExitStack() as calls:  # makes all calls, even if one raises
+    with ExitStack() as calls:  # an ExitStack calls every repair function, even if one of them raises
         for owner, repair in _repairs.items():
             calls.callback(repair, owner)
 

@@ -1,7 +1,8 @@
 """Prometheus metrics of work queues, under the names that client-go uses.
 
-A queue reports only durations; counters and gauges are read from its `statistics()` at each scrape, so they cost
-nothing in between. `prometheus_client` is imported only when a `PrometheusQueueMetrics` is created.
+A queue actively reports only durations. The counters and gauges are read from the queue's `statistics()` at each
+scrape, so they cost nothing between scrapes. `prometheus_client` is imported only when a `PrometheusQueueMetrics` is
+created.
 """
 
 from __future__ import annotations
@@ -27,7 +28,9 @@ class QueueMetrics(Protocol):
     """Receives the durations that one queue reports. Called from any thread, without the queue's lock held."""
 
     def observe_queue_duration(self, seconds: float) -> None:
-        """Report how long an item was queued: from when it was added or due, if that is later, until `get`.
+        """Report how long an item was queued before `get` returned it.
+
+        The duration counts from when the item was added or, for a delayed item, from when it became due.
 
         :param seconds: the duration, on the clock of the queue
         """
@@ -46,24 +49,29 @@ class QueueMetricsProvider(Protocol):
         """Start to export the metrics of a queue.
 
         :param name: the name of the queue
-        :param statistics: a bound method of the queue: keep only a weak reference, or the queue is never freed.
+        :param statistics: returns the queue's statistics. This is a bound method of the queue, so keep only a weak
+            reference to it, or the queue is never freed
         """
 
 
 class PrometheusQueueMetrics:
-    """Exports metrics to a `prometheus_client` registry, with the names and the label `name` that client-go uses:
+    """Exports the metrics of work queues to a `prometheus_client` registry.
+
+    The metrics have the label `name`, and the same names as in client-go:
 
     `workqueue_depth`, `workqueue_adds_total`, `workqueue_queue_duration_seconds`, `workqueue_work_duration_seconds`,
     `workqueue_unfinished_work_seconds`, `workqueue_longest_running_processor_seconds`, `workqueue_retries_total`.
 
-    The depth counts ready and pending items. Queues with the same name share their metrics, which are added up. After a
-    queue was freed, its counters remain (as of the last scrape) and its gauges disappear.
+    `workqueue_depth` counts the ready and the pending items. If several queues have the same name, their metrics are
+    added up. After a queue has been garbage collected, its counters keep the values of the last scrape, and the queue
+    no longer contributes to the gauges.
 
-    The provider is a collector: `registry.unregister(provider)` removes all its metrics.
+    This object is itself a Prometheus collector, so `registry.unregister(provider)` removes all of its metrics.
 
     :param registry: the registry to use, by default a new one; also available as the attribute `registry`
-    :param labels: the labels whose value is the name of the queue; controller-runtime has `name` and `controller`
-    :raises ValueError: one of the names is already registered there
+    :param labels: the names of the labels, each of which gets the queue's name as its value. controller-runtime uses
+        `name` and `controller`
+    :raises ValueError: the registry already has a metric with one of these names
     """
 
     @checked
@@ -88,13 +96,13 @@ class PrometheusQueueMetrics:
             buckets=_BUCKETS,
             registry=None,
         )
-        # One collector for all seven names, so that they are registered and removed together.
+        # This object collects all seven metrics, so that they are registered and unregistered together.
         self.registry.register(self)
 
     def queue(self, name: str, statistics: Callable[[], Statistics]) -> QueueMetrics:
         """Start to export the metrics of a queue. Called by the queue.
 
-        :param name: the value of the labels
+        :param name: the name of the queue, which becomes the value of each label
         :param statistics: the method `statistics` of the queue, to which only a weak reference is kept
         """
         with self._lock:
@@ -104,7 +112,7 @@ class PrometheusQueueMetrics:
         return _QueueDurations(queued.observe, worked.observe)
 
     def describe(self) -> Iterator[Metric]:
-        """Return the names of the metrics; called by the registry, which rejects duplicates."""
+        """Return the metrics to the registry, which calls this method to detect duplicate names."""
         return self.collect()
 
     def collect(self) -> Iterator[Metric]:
@@ -148,7 +156,7 @@ class _QueueDurations:
 
 
 class _Source:
-    """Weak references to all queues with one name, and the totals of those that were freed."""
+    """Weak references to all queues with the same name, and the counter totals of the queues that were freed."""
 
     def __init__(self) -> None:
         self._adds = 0

@@ -27,7 +27,7 @@ def parallelize(
     :param pieces: the number of calls
     :param fn: called from several threads at once; its result is ignored
     :param chunk_size: how many consecutive pieces a thread takes at a time
-    :param stop: set it to skip the remaining pieces
+    :param stop: an event that you can set to skip the remaining pieces
     :raises BaseExceptionGroup: the exceptions of the failed pieces, in the order of the pieces
     :raises ValueError: `workers` or `chunk_size` is below 1, or `pieces` is negative
     """
@@ -53,7 +53,7 @@ def parallelize(
                     return
                 try:
                     not_coroutine(fn(piece), "fn")
-                except BaseException as error:  # noqa: BLE001  # all are reported together to the caller
+                except BaseException as error:  # noqa: BLE001  # the caller gets all failures in one exception group
                     failures[piece] = error
 
     count = min(workers, -(-pieces // chunk_size))
@@ -65,7 +65,7 @@ def parallelize(
             started.append(thread)
         for thread in started:
             thread.join()
-    except BaseException:  # interrupted: leave no thread behind
+    except BaseException:  # the caller was interrupted, so stop the threads and wait for them before re-raising
         given_up.set()
         for thread in started:
             thread.join()

@@ -1,7 +1,8 @@
 """`WorkQueue`: the work queue for threads. Its rules are in `workqueue.core`.
 
-It needs no background thread: one of the threads that wait in `get` wakes up when the next delayed item is due.
-`_timer_at` is the due time for which one does so; a thread that leaves `get` passes the task on to another one.
+The queue needs no background thread for delayed items. Instead, one of the threads that wait in `get` sets its timeout
+so that it wakes up when the next delayed item is due. `_timer_at` stores that due time. When the thread leaves `get`,
+it wakes another waiting thread, which takes over the timer.
 """
 
 from __future__ import annotations
@@ -22,14 +23,18 @@ T = TypeVar("T", bound=Hashable)
 class WorkQueue(QueueShell[T]):
     """A thread-safe work queue with deduplication, delays, rate limits and priorities.
 
-    Items can be any hashable objects. Equal items are queued only once and never processed by two threads at once: each
-    `get` must be followed by `done`, and an item that is added in between becomes ready again after that.
-    Items with higher priority come first, and items with the same priority in the order in which they became ready. So
-    that none starves, at most one in `AGEING_INTERVAL` (8) calls returns the item that has been ready longest, if that
-    is more than `max_priority_age` seconds.
+    Items can be any hashable objects. Equal items are queued only once, and are never processed by two threads at once.
+    Each `get` must be followed by `done`, and between the two calls the item is *in process*. If the item is added
+    again during that time, it is *pending*, and becomes ready after `done`. An item that was added with a delay is
+    *waiting* until it is due.
 
-    With its lock held, the queue calls no code of its users except the items' `__hash__` and `__eq__` and the clock. Do
-    not call its methods from a signal handler or a finalizer.
+    `get` returns items with a higher priority first. Items with the same priority are returned in the order in which
+    they became ready. To keep low-priority items from starving, `get` sometimes returns the oldest ready item instead,
+    provided that this item has been ready for more than `max_priority_age` seconds. This happens in at most one of
+    every `AGEING_INTERVAL` (8) calls.
+
+    While the queue holds its lock, the only user code that it calls is the clock and the items' `__hash__` and
+    `__eq__`. Do not call the queue from a signal handler or a finalizer.
 
     >>> queue = WorkQueue()
     >>> queue.add("default/web")
@@ -38,24 +43,26 @@ class WorkQueue(QueueShell[T]):
     ...     print(key, len(queue))
     default/web 0
 
-    :param name: name for error messages and the label of the metrics
-    :param rate_limiter: returns the delays of `add_rate_limited`; by default exponential per item, from 5 ms to 1000 s
-    :param clock: measures delays and timeouts; by default a `MonotonicClock`, in tests a `FakeClock`
-    :param metrics: exports the metrics of a queue that has a name; None disables them
-    :param max_priority_age: seconds; None orders strictly by priority
+    :param name: the name of the queue, used in error messages and as the label of the metrics
+    :param rate_limiter: computes the delays of `add_rate_limited`. By default, the delay of an item doubles with each
+        failure, from 5 ms up to 1000 s
+    :param clock: measures delays and timeouts; by default a `MonotonicClock`. Tests can pass a `FakeClock`
+    :param metrics: exports the queue's metrics, provided that the queue has a name; None disables metrics
+    :param max_priority_age: seconds after which a ready item may be returned ahead of items with a higher priority;
+        None orders strictly by priority
     """
 
     def _init_waiting(self) -> None:
         self._available = threading.Condition(self._lock)
         self._drained = threading.Condition(self._lock)
-        self._woken = 0  # number of getters that were notified but have not run yet
+        self._woken = 0  # the number of waiting `get` calls that were notified but have not run yet
 
     def get(self, timeout: float | None = None) -> T:
-        """Return the next item, and block until there is one. Call `done` when it is processed.
+        """Block until an item is ready, and return it. Call `done` when you have processed the item.
 
-        :param timeout: seconds; None waits without limit, 0 or less does not wait
-        :raises ShutDown: the queue was shut down and no item is ready, even if one is pending: the worker that calls
-            `done` for it is expected to get it
+        :param timeout: seconds to wait for an item; None waits without limit, and 0 or less does not wait
+        :raises ShutDown: the queue was shut down and no item is ready. This is raised even if an item in process will
+            become ready again, because the worker that calls `done` for that item is expected to call `get` next
         :raises GetTimeout: no item became ready in time
         """
         self._acquire()
@@ -69,7 +76,9 @@ class WorkQueue(QueueShell[T]):
         return entry.item
 
     def get_batch(self, limit: int, timeout: float | None = None) -> list[T]:
-        """Return up to `limit` items in the order of `get`. Blocks for the first one like `get`, never for more.
+        """Return up to `limit` items, in the order in which `get` would return them.
+
+        If no item is ready, this method blocks like `get`. It never waits for more items to fill the batch.
 
         :param limit: the largest number of items to return, at least 1
         :param timeout: seconds to wait for an item; None waits without limit
@@ -102,7 +111,7 @@ class WorkQueue(QueueShell[T]):
         return self._process(timeout)
 
     def _wait(self, now: float, timeout: float | None) -> QueueEntry[T]:
-        """Wait for an entry, with the lock held."""
+        """Wait until an entry is ready, and take it. The caller must hold the lock."""
         until = deadline(now, timeout)
         try:
             while True:
@@ -112,7 +121,8 @@ class WorkQueue(QueueShell[T]):
                     raise GetTimeout(f"no item became ready in work queue {self.name!r} within {timeout} seconds")
                 self._sleep(now, until)
                 now = self._now()
-                # Also after a timeout: a notification may have arrived at the same moment and must not be lost.
+                # Look for an entry even if the wait timed out. A notification may have arrived at the same moment, and
+                # it must not be lost.
                 entry = self._core.take(now)
                 if entry is not None:
                     return entry
@@ -129,8 +139,9 @@ class WorkQueue(QueueShell[T]):
         try:
             self._clock.wait(self._available, None if until == math.inf else until - now)
         finally:
-            # It is unknown which getter was notified, since a clock may wake others. So the first to run counts as
-            # notified: at least `_woken` getters are then on their way, and they pass on any further ready item.
+            # A timeout or the clock can also wake a thread, so we cannot tell whether this thread was the one notified.
+            # We therefore count the first thread that runs as the notified one. At least `_woken` other threads are
+            # then still about to run, and each of them wakes a further thread if more items are ready.
             if self._woken:
                 self._woken -= 1
             else:
@@ -139,10 +150,11 @@ class WorkQueue(QueueShell[T]):
                 self._timer_at = math.inf
 
     def shut_down_with_drain(self, timeout: float | None = None) -> bool:
-        """Shut down like `shut_down`, then wait until all ready, pending and running items are done.
+        """Shut down like `shut_down`, then wait until the workers have processed all remaining items.
 
-        The workers must continue to call `get` and `done`. Returns True when all items are done, False if `timeout`
-        seconds have passed or `shut_down` was called in the meantime.
+        The remaining items are those that are ready, pending or in process, so the workers must continue to call `get`
+        and `done`. Returns True when all items are done. Returns False if `timeout` seconds pass first, or if
+        `shut_down` is called in the meantime.
 
         :param timeout: seconds to wait for the workers; None waits without limit
         """

@@ -1,10 +1,12 @@
 """Rate limiters, which determine how long to wait before an item is retried.
 
-They follow those of client-go, but without its overflows and with bounded memory. `when(item)` counts a failure and
-returns the seconds until the item may run again; `forget(item)` resets the count. All limiters here are thread-safe.
+The limiters follow client-go's rate limiters, except that their delays cannot overflow and their memory use is bounded.
+`when(item)` counts a failure and returns the seconds until the item may run again. `forget(item)` resets the count. All
+limiters in this module are thread-safe.
 
-A limiter that counts failures per item forgets items that have been idle for twice its longest delay, unless a queue
-still uses them: a `WorkQueue` tells its limiter which items are queued or in process (`UsageAware`).
+To bound its memory, a limiter that counts failures per item forgets *idle* items, which have not failed for twice the
+limiter's longest delay. It keeps an idle item that is still queued or in process. A `WorkQueue` gives its limiter that
+information through the `UsageAware` protocol.
 """
 
 from __future__ import annotations
@@ -33,7 +35,10 @@ def exponential_delay(base: float, retries: int, cap: float) -> float:
 
 
 class RateLimiter(Protocol[T_contra]):
-    """Determines the delays of a `WorkQueue`. Called from any thread that uses the queue, without its lock held."""
+    """Computes the retry delays of a `WorkQueue`.
+
+    The queue calls its limiter from any thread that uses the queue, and does not hold its lock during the call.
+    """
 
     def when(self, item: T_contra, /) -> float:
         """Count a failure of `item` and return the seconds until it may run again, at least 0.
@@ -59,9 +64,10 @@ class UsageAware(Protocol):
     """A rate limiter that checks whether idle items are still in use before it forgets them."""
 
     def watch_usage(self, in_use: Callable[[object], bool]) -> None:
-        """Call `in_use(item)` before forgetting an idle item. Called once by each queue that uses the limiter.
+        """Register `in_use`, which the limiter must call before it forgets an idle item.
 
-        `in_use` is a bound method of the queue: keep only a weak reference, or the queue lives as long as the limiter.
+        Each queue that uses the limiter calls this method once. `in_use` is a bound method of the queue, so keep only a
+        weak reference to it. Otherwise the queue lives as long as the limiter.
 
         :param in_use: returns True while an item is queued or in process
         """
@@ -83,7 +89,7 @@ class _Failures(Generic[T]):
         with self._lock:
             count = self._items.pop(item, (0, now))[0]
             self._items[item] = (count + 1, now)
-        # Remove up to two idle items per new one, so that their number shrinks.
+        # Each call adds at most one item and removes up to two idle items, so the number of idle items shrinks.
         self._drop_idle(now)
         self._drop_idle(now)
         return count
@@ -110,12 +116,12 @@ class _Failures(Generic[T]):
             if now - self._items[oldest][1] <= self._idle_after:
                 return
             users = list(self._users)
-        # Without the lock, since the queue takes its own lock to answer.
+        # Ask the queues without holding our lock, because each queue acquires its own lock to answer.
         used = any(in_use(oldest) for user in users if (in_use := user()) is not None)
         with self._lock:
             count, last_used = self._items.get(oldest, (0, now))
             if now - last_used <= self._idle_after:
-                return  # forgotten or used again in the meantime
+                return  # the item was forgotten or has failed again in the meantime
             del self._items[oldest]
             if used:
                 self._items[oldest] = (count, now)
@@ -145,10 +151,10 @@ class _PerItemRateLimiter(RateLimiter[T], UsageAware):
 
 
 class ItemExponentialFailureRateLimiter(_PerItemRateLimiter[T]):
-    """Delays an item by `base_delay` after its first failure, then twice as long after each one, up to `max_delay`.
+    """Delays an item by `base_delay` after its first failure, and doubles the delay with each further failure.
 
-    :param base_delay: seconds, at least 0
-    :param max_delay: seconds, finite
+    :param base_delay: the first delay in seconds, at least 0
+    :param max_delay: the longest delay in seconds, which must be finite
     :param clock: measures how long items have been idle
     :raises ValueError: a delay is negative or infinite, or `base_delay` is above `max_delay`
     """
@@ -174,7 +180,7 @@ class ItemFastSlowRateLimiter(_PerItemRateLimiter[T]):
 
     :param fast_delay: seconds before each of the first retries
     :param slow_delay: seconds before each later retry
-    :param max_fast_attempts: how many retries are fast
+    :param max_fast_attempts: how many retries use `fast_delay`
     :param clock: measures how long items have been idle
     :raises ValueError: a number is negative, or `fast_delay` is above `slow_delay`
     """
@@ -199,10 +205,10 @@ class ItemFastSlowRateLimiter(_PerItemRateLimiter[T]):
 
 
 class BucketRateLimiter(RateLimiter[Hashable]):
-    """A token bucket shared by all items: gets `qps` tokens per second and holds at most `burst`.
+    """A token bucket that all items share. The bucket gains `qps` tokens per second and holds at most `burst` tokens.
 
-    Each `when` takes one token, in advance if there is none, and returns the seconds until it is available. A client
-    limits its requests with `reserve`.
+    Each call of `when` takes one token, and returns the seconds until that token is available. If the bucket is empty,
+    the call reserves a future token. An API client can limit its request rate by calling `reserve`.
 
     Follows client-go's `workqueue.TypedBucketRateLimiter`.
 
@@ -223,7 +229,7 @@ class BucketRateLimiter(RateLimiter[Hashable]):
         self._clock = MonotonicClock() if clock is None else clock
         self._lock = threading.Lock()
         self._since = self._clock.now()
-        self._tokens = float(burst)  # at `_since`; negative if tokens were taken in advance
+        self._tokens = float(burst)  # the number of tokens at time `_since`; negative if future tokens are reserved
         after_fork(self, BucketRateLimiter._after_fork)
 
     def _after_fork(self) -> None:
@@ -235,7 +241,7 @@ class BucketRateLimiter(RateLimiter[Hashable]):
     def reserve(self, max_wait: float | None = None) -> float:
         """Take a token and return the seconds until it is available.
 
-        If that is longer than `max_wait`, take no token and return infinity.
+        If the wait would be longer than `max_wait`, take no token and return infinity.
 
         :param max_wait: seconds that the caller can wait; None accepts any wait
         """
@@ -249,15 +255,15 @@ class BucketRateLimiter(RateLimiter[Hashable]):
             return wait
 
     def forget(self, item: object, /) -> None:
-        """Do nothing: failures are not counted per item.
+        """Do nothing, because this limiter does not count failures per item.
 
-        :param item: ignored: all items share the bucket
+        :param item: ignored, because all items share the bucket
         """
 
     def num_requeues(self, item: object, /) -> int:
-        """Return 0: failures are not counted per item.
+        """Return 0, because this limiter does not count failures per item.
 
-        :param item: ignored: all items share the bucket
+        :param item: ignored, because all items share the bucket
         """
         return 0
 
@@ -267,7 +273,7 @@ class MaxOfRateLimiter(RateLimiter[T], UsageAware):
 
     Follows client-go's `workqueue.TypedMaxOfRateLimiter`.
 
-    :param limiters: each of them counts every failure
+    :param limiters: the limiters to combine. Every failure is reported to all of them
     :raises ValueError: no limiter is given
     """
 
@@ -278,7 +284,7 @@ class MaxOfRateLimiter(RateLimiter[T], UsageAware):
         self._limiters = limiters
 
     def when(self, item: T, /) -> float:
-        """Return the longest delay; each limiter counts the failure.
+        """Count a failure in every limiter, and return the longest of their delays.
 
         :param item: the hashable key under which failures are counted
         """
@@ -293,7 +299,7 @@ class MaxOfRateLimiter(RateLimiter[T], UsageAware):
             limiter.forget(item)
 
     def num_requeues(self, item: T, /) -> int:
-        """Return the highest count.
+        """Return the highest failure count that any of the limiters has for the item.
 
         :param item: the hashable key under which failures are counted
         """
@@ -336,7 +342,10 @@ class WithMaxWaitRateLimiter(RateLimiter[T], UsageAware):
 
 @checked
 def default_controller_rate_limiter(*, clock: Clock | None = None) -> RateLimiter[Hashable]:
-    """client-go's default: exponential per item from 5 ms to 1000 s, and 10 per second with bursts of 100 overall.
+    """Return client-go's default rate limiter for controllers.
+
+    The delay of each item doubles with each failure, from 5 ms up to 1000 s. In addition, a token bucket limits the
+    retries of all items together to 10 per second, with bursts of 100.
 
     :param clock: the clock of the queue that uses the limiter; by default a `MonotonicClock`
     """
@@ -347,7 +356,7 @@ def default_controller_rate_limiter(*, clock: Clock | None = None) -> RateLimite
 
 @checked
 def default_item_based_rate_limiter(*, clock: Clock | None = None) -> RateLimiter[Hashable]:
-    """client-go's default per item: exponential from 1 ms to 1000 s.
+    """Return client-go's default per-item rate limiter, whose delay doubles with each failure from 1 ms up to 1000 s.
 
     :param clock: the clock of the queue that uses the limiter; by default a `MonotonicClock`
     """

@@ -1,8 +1,9 @@
 """Common base of `WorkQueue` and `AsyncWorkQueue`: the methods that never wait.
 
-It adds a lock, the clock, the rate limiter and the metrics to `workqueue.core.QueueState`. The two queues implement
-waiting, with one protocol: `_getters` counts the waiting calls of `get` that have not been woken yet, and any method
-that makes an item ready wakes one of them while it holds the lock.
+`QueueShell` adds a lock, the clock, the rate limiter and the metrics to `workqueue.core.QueueState`. Each of the two
+queues implements waiting itself, but both follow the same protocol. A *getter* is a call of `get` that waits for an
+item, and `_getters` counts the getters that have not been woken yet. Any method that makes an item ready wakes one
+getter while it holds the lock. A *drainer* is a call of `shut_down_with_drain` that waits for the workers.
 """
 
 from __future__ import annotations
@@ -29,8 +30,8 @@ T = TypeVar("T", bound=Hashable)
 class QueueShell(ABC, Generic[T]):
     """A work queue without `get` and the other methods that wait. All methods here may be called from any thread.
 
-    With its lock held, the queue calls no code of its users except the items' `__hash__` and `__eq__` and the clock. Do
-    not call its methods from a signal handler or a finalizer. See `WorkQueue` for the arguments.
+    While the queue holds its lock, the only user code that it calls is the clock and the items' `__hash__` and
+    `__eq__`. Do not call the queue from a signal handler or a finalizer. See `WorkQueue` for the arguments.
     """
 
     @checked
@@ -51,11 +52,11 @@ class QueueShell(ABC, Generic[T]):
             rate_limiter = ItemExponentialFailureRateLimiter(0.005, 1000.0, clock=self._clock)
         self._limiter: RateLimiter[T] = rate_limiter
         self._lock = threading.Lock()
-        # Used for every item instead of `with self._lock`, which takes twice as long.
+        # Methods that run for every item call these two directly, because `with self._lock` takes twice as long.
         self._acquire = self._lock.acquire
         self._release = self._lock.release
         self._getters = 0  # number of waiting `get` calls that have not been woken
-        self._timer_at = math.inf  # the earliest due time at which one of them wakes up
+        self._timer_at = math.inf  # the earliest due time for which a waiting `get` has set its timeout
         self._shut_downs = 0
         self._init_waiting()
         if isinstance(self._limiter, UsageAware):
@@ -67,13 +68,17 @@ class QueueShell(ABC, Generic[T]):
     # -- adding ------------------------------------------------------------------------------------------------------
 
     def add(self, item: T, *, priority: int | None = None) -> None:
-        """Add `item` to the queue, unless it is queued already. Never blocks; after shutdown it is ignored and counted.
+        """Add `item` to the queue, unless it is queued already. Never blocks.
 
-        A waiting item becomes ready now; one in process becomes ready again after `done`. The higher of the old and the
-        new priority counts; if it rises, the item moves to the end of its new priority.
+        An item that is waiting for a delay becomes ready now. An item that is in process becomes ready again after
+        `done`. After shutdown, the item is dropped and counted in `Statistics.dropped`.
 
-        :param item: any hashable value, usually the key of an object; equal values are one item
-        :param priority: an int; None means the priority of the current run if the item is in process, otherwise 0
+        An item that is already queued keeps the higher of its old and its new priority. If its priority rises, the item
+        moves behind the other items that have the new priority.
+
+        :param item: any hashable value, usually the key of an object; equal values count as the same item
+        :param priority: an int; items with a higher priority are returned first. With None, an item that is in process
+            keeps its current priority, and any other item gets 0
         """
         self._acquire()
         try:
@@ -83,11 +88,11 @@ class QueueShell(ABC, Generic[T]):
             self._release()
 
     def add_after(self, item: T, delay: float, *, priority: int | None = None) -> None:
-        """Add `item` after `delay` seconds, or at once if that is 0 or less. Otherwise like `add`.
+        """Add `item` after `delay` seconds, or at once if `delay` is 0 or less. Otherwise this method works like `add`.
 
-        If the item is already queued, the earlier due time and the higher priority count.
+        An item that is already queued keeps the earlier of the two due times and the higher of the two priorities.
 
-        :param item: any hashable value, usually the key of an object; equal values are one item
+        :param item: any hashable value, usually the key of an object; equal values count as the same item
         :param delay: seconds on the queue's clock
         :param priority: as in `add`; higher priorities are handed out first
         """
@@ -96,9 +101,11 @@ class QueueShell(ABC, Generic[T]):
                 self._wake_getter()
 
     def add_rate_limited(self, item: T, *, priority: int | None = None) -> None:
-        """Add `item` after the delay that the rate limiter returns, and count a failure. Otherwise like `add`.
+        """Count a failure of `item`, and add the item after the delay that the rate limiter returns.
 
-        :param item: any hashable value, usually the key of an object; equal values are one item
+        Otherwise this method works like `add`.
+
+        :param item: any hashable value, usually the key of an object; equal values count as the same item
         :param priority: as in `add`; higher priorities are handed out first
         """
         require_hashable(item, self.name)
@@ -106,11 +113,11 @@ class QueueShell(ABC, Generic[T]):
         self.add_after(item, delay, priority=priority)
 
     def cancel(self, item: T) -> bool:
-        """Remove the item's queued entry, whether waiting, ready or pending. Returns True if there was one.
+        """Remove `item` from the queue, whether it is waiting, ready or pending. Returns True if it was queued.
 
-        This does not affect a run in process, nor the failures that the rate limiter has counted.
+        A worker that is processing the item is not affected, and the rate limiter keeps the item's failure count.
 
-        :param item: equal to the value that was added
+        :param item: the item that was added, or an equal value
         """
         with self._lock:
             found = self._core.cancel(item, self._now())
@@ -118,9 +125,11 @@ class QueueShell(ABC, Generic[T]):
             return found
 
     def done(self, item: T) -> None:
-        """Mark an item that `get` returned as processed. It becomes ready again if it was added in the meantime.
+        """Mark an item that `get` returned as processed.
 
-        :param item: equal to the item that `get` returned
+        If the item was added again while it was in process, it becomes ready again.
+
+        :param item: the item that `get` returned, or an equal value
         :raises NotProcessing: the item is not in process
         """
         self._acquire()
@@ -137,37 +146,38 @@ class QueueShell(ABC, Generic[T]):
         if self._metrics is not None:
             try:
                 self._metrics.observe_work_duration(now - entry.started_at)
-            except Exception:  # noqa: BLE001 - see below
+            except Exception:  # noqa: BLE001 - an error in the metrics must not reach the worker
                 _log.exception("work queue %s: could not report metrics", self.name)
 
     def _observe_queueing(self, metrics: QueueMetrics, entry: QueueEntry[T]) -> None:
         try:
             metrics.observe_queue_duration(entry.started_at - entry.queued_at)
-        except Exception:  # noqa: BLE001 - the item is in process, so the worker must get it whatever the metrics raise
+        except Exception:  # noqa: BLE001 - the item is already in process, so `get` must return it even if metrics fail
             _log.exception("work queue %s: could not report metrics", self.name)
 
     # -- retries -----------------------------------------------------------------------------------------------------
 
     def forget(self, item: T) -> None:
-        """Reset the item's failures in the rate limiter, because it succeeded or will not be retried.
+        """Reset the item's failure count in the rate limiter. Call this when the item succeeded or will not be retried.
 
-        :param item: equal to the value that was added
+        :param item: the item that was added, or an equal value
         """
         self._limiter.forget(item)
 
     def num_requeues(self, item: T) -> int:
         """Return the number of failures that the rate limiter has counted for the item.
 
-        :param item: equal to the value that was added
+        :param item: the item that was added, or an equal value
         """
         return self._limiter.num_requeues(item)
 
     # -- shutdown ----------------------------------------------------------------------------------------------------
 
     def shut_down(self) -> None:
-        """Ignore further adds and drop waiting items; `get` still returns ready ones. Never blocks.
+        """Ignore further adds, and drop the items that are not yet due. Never blocks.
 
-        May be called again, which ends a waiting `shut_down_with_drain`.
+        `get` still returns the items that are ready. You can call this method more than once. If a call of
+        `shut_down_with_drain` is waiting for the workers, this method makes that call return.
         """
         with self._lock:
             self._shut_downs += 1
@@ -179,9 +189,11 @@ class QueueShell(ABC, Generic[T]):
         self._wake_getters()
 
     def _wake_next_getter(self, woken: int = 0) -> None:
-        """Called when a `get` returns: wake another one if more items are ready, or to wake up for the next due time.
+        """Wake another getter when a `get` returns, if there is something for that getter to do.
 
-        `woken` calls have been woken already, each for one item.
+        Another getter is needed if more items are ready, or if no getter has set its timeout to the next due time.
+
+        :param woken: the number of getters that have been woken already, each of which will take one ready item
         """
         if self._getters and (self._core.ready_count() > woken or self._core.next_due() < self._timer_at):
             self._wake_getter()
@@ -198,11 +210,11 @@ class QueueShell(ABC, Generic[T]):
 
     @abstractmethod
     def _wake_getter(self) -> None:
-        """Wake one of the `_getters`, of which there is at least one."""
+        """Wake one waiting call of `get`. Called only if at least one call is waiting."""
 
     @abstractmethod
     def _wake_getters(self) -> None:
-        """Wake all `_getters`."""
+        """Wake all waiting calls of `get`."""
 
     @abstractmethod
     def _wake_drainers(self) -> None:
@@ -216,22 +228,22 @@ class QueueShell(ABC, Generic[T]):
         return self._core.shutting_down
 
     def __len__(self) -> int:
-        """Return the number of ready items, without those that are waiting, in process or pending."""
+        """Return the number of ready items. Items that are waiting, in process or pending are not counted."""
         with self._lock:
             self._core.promote(self._now())
             return self._core.ready_count()
 
     def priority(self, item: T) -> int:
-        """Return the priority of an item's current run or, if it is not in process, of its queued entry.
+        """Return the priority with which an item is being processed, or else the priority with which it is queued.
 
-        :param item: equal to the value that was added
+        :param item: the item that was added, or an equal value
         :raises UnknownItem: the item is neither queued nor in process
         """
         with self._lock:
             return self._core.priority(item)
 
     def next_due(self) -> float:
-        """Return when the first waiting item becomes ready, by the queue's clock; infinity if none is waiting."""
+        """Return the time on the queue's clock at which the next delayed item is due, or infinity if there is none."""
         with self._lock:
             return self._core.next_due()
 

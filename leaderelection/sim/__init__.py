@@ -1,6 +1,7 @@
 """A simulator of leader election: what happens when candidates are cut off, are paused or have inaccurate clocks.
 
-It runs the same rules as production, in ticks of one second. `pysedna simulate` runs it from a terminal.
+The simulator runs the same rules as the real elector, in ticks of one second. The command `pysedna simulate` runs the
+simulator from a terminal.
 
     simulation = Simulation(SimConfig(renew_deadline=20), "c1", "c2")
     simulation.tick(7)

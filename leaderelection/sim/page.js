@@ -1,7 +1,8 @@
-// The page: timelines that differ only in the renew deadline, and controls for everything else.
+// The simulator's page shows two timelines that differ only in the renew deadline, and controls for all other settings.
 //
-// `updates` has a function for each control that shows its current value. After each change, `draw` simulates again and
-// calls them all. If `shown` is a recorded run, there is one timeline, and only the time can be changed.
+// `updates` maps each control to a function that makes the control display its current value. After each change, `draw`
+// runs the simulation again and calls all of these functions. If `shown` is a recorded run, the page has only one
+// timeline, and the user can only move through time.
 "use strict";
 
 const $ = (selector, root = document) => root.querySelector(selector);
@@ -20,7 +21,7 @@ let state;
 let runs = recorded ? [shown] : [null, null], end = shown.end;
 let now = Infinity, playing = false, frameTime = 0;
 
-/** The given renew deadline, and one on the other side of the lease duration to compare it with. */
+/** Return two renew deadlines to compare: the given one, and one on the other side of the lease duration. */
 function compared({lease, renew}) {
   return renew < lease ? [renew, lease + 5] : [Math.max(1, Math.floor(lease * 2 / 3)), renew];
 }
@@ -32,7 +33,7 @@ function slider(label, unit, [min, max], get, set) {
   $("span", row).textContent = label;
   input.addEventListener("input", () => { set(Number(input.value)); draw(); });
   updates.set(row, () => {
-    // The command line accepts more than the slider offers.
+    // A value from the command line may be outside the slider's range, so widen the range to include the value.
     Object.assign(input, {min: Math.min(min, get()), max: Math.max(max, get())});
     input.value = get();
     $("output", row).textContent = input.ariaValueText = get() + unit;
@@ -40,13 +41,16 @@ function slider(label, unit, [min, max], get, set) {
   return row;
 }
 
-/** A handle over the drawing, for the time at which a fault starts or ends. At the end of the axis it never ends. */
+/**
+ * Return a draggable handle over the drawing, which sets the time at which a fault starts or ends.
+ * Dragging the end handle to the end of the axis means that the fault never ends.
+ */
 function handle(fault, side, timeline) {
   const input = clone("handle");
   input.className = side;
   input.addEventListener("input", () => {
     const time = Number(input.value);
-    // One handle pushes the other.
+    // A fault lasts at least two seconds, so a handle that is dragged too close to the other handle pushes it along.
     if (side === "start") {
       fault.start = Math.min(time, end - 2);
       if (fault.end !== null) fault.end = Math.max(fault.end, fault.start + 2);
@@ -57,7 +61,7 @@ function handle(fault, side, timeline) {
     draw({keepAxis: true});
   });
   input.addEventListener("change", () => draw());
-  // All timelines have the same handles. The keyboard and screen readers need them only once.
+  // All timelines have the same handles, so only the first timeline's are exposed to the keyboard and screen readers.
   if (timeline > 0) Object.assign(input, {tabIndex: -1, ariaHidden: "true"});
   updates.set(input, () => {
     const row = faultsOf(runs[timeline]).findIndex(({kind, name}) => kind === fault.kind && name === fault.name);
@@ -94,7 +98,7 @@ function timeline(index) {
     event.target.href = "data:image/svg+xml," + encodeURIComponent(svg(runs[index]));
   });
   updates.set(section, () => {
-    if (!picture.clientWidth) return;  // in a hidden frame; it is resized when it is shown
+    if (!picture.clientWidth) return;  // the page is in a hidden frame, and gets a resize event when it is shown
     const run = runs[index], width = picture.clientWidth, edges = frame(run, width), verdict = safety(run);
     $(".summary", section).textContent = summary(run);
     $(".safety", section).textContent = verdict;
@@ -109,14 +113,15 @@ function timeline(index) {
   return section;
 }
 
-/** The command that simulates this run. */
+/** Return the command line that simulates this run. */
 function command(run) {
   const faults = faultsOf(run).flatMap(({kind, name, spans}) => spans.flatMap(({start, end}) => {
     const ends = end < run.end;
     if (kind === "paused") return `--pause ${name}@${start}${ends ? `-${end}` : ""}`;
     return [`--cut ${name}@${start}`, ...(ends ? [`--heal ${name}@${end}`] : [])];
   }));
-  // Without faults and clocks, the command would choose an example.
+  // Without any fault or --rate option, the command would run a built-in example. So if there are no faults, pass
+  // --rate even for the clocks that run at normal speed.
   const clocks = run.rates.flatMap(([rate, unit], index) =>
     rate === unit && faults.length ? [] : `--rate ${run.names[index]}=${rate}/${unit}`);
   const durations = `--lease ${run.lease} --renew ${run.renew} --retry ${run.retry}`;
@@ -125,7 +130,7 @@ function command(run) {
 
 // -- changes ----------------------------------------------------------------------------------------------------------
 
-/** Change settings that add or remove controls. */
+/** Apply new settings, and rebuild the controls for faults and clocks, because their number may have changed. */
 function change(settings) {
   state = {...state, ...structuredClone(settings)};
   const names = state.rates.map((_, index) => `c${index + 1}`);
@@ -174,7 +179,7 @@ function play(on) {
   if (on) requestAnimationFrame(advance);
 }
 
-/** Show five seconds of the simulation per second. */
+/** Advance the animation, which plays five simulated seconds per real second. */
 function advance(time) {
   if (!playing) return;
   show(now + Math.max(0, time - frameTime) / 200);

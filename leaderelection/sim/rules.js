@@ -1,6 +1,7 @@
-// The rules of the simulation, what can be read from a run, and its drawing.
+// The rules of the simulation, the analysis of a recorded run, and the code that draws the run.
 //
-// These are copies of simulation.py, run.py and svg.py, with the same names: change both. A test compares the results.
+// This code is a copy of simulation.py, run.py and svg.py, and uses the same names. When you change the Python code or
+// this file, make the same change in the other. A test compares the results of the two implementations.
 "use strict";
 
 const {EFFECTS, REASONS, STATES, STYLE, shown} = JSON.parse(document.getElementById("shared").textContent);
@@ -89,7 +90,7 @@ function simulate(settings, end) {
   return {lease, renew, retry, names, rates, end, log};
 }
 
-/** How many seconds to simulate: until shortly after the last change (scenario.py). */
+/** Return how many seconds to simulate, so that the run ends shortly after the last change, as in scenario.py. */
 function duration(settings) {
   const {lease, renew, retry, rates, faults} = settings;
   const lastFault = Math.max(0, ...faults.map(fault => fault.end ?? fault.start + 1));
@@ -102,7 +103,7 @@ function duration(settings) {
 
 // -- run.py -----------------------------------------------------------------------------------------------------------
 
-/** Stretches of time in which `describe` returns the same value: {start, end, value}. */
+/** Return the time spans in which `describe` returns the same value, each as {start, end, value}. */
 function spansOf(run, describe) {
   const flags = Object.fromEntries(run.names.map(name => [name, {}])), spans = [];
   let start = 0;
@@ -132,7 +133,7 @@ function faultsOf(run) {
   })).filter(fault => fault.spans.length);
 }
 
-/** The changes of leadership after the first election. */
+/** Return the changes of leadership after the first election. */
 function moves(run) {
   const moves = [], renewed = {};
   let holder = "";
@@ -192,7 +193,7 @@ const LETTER = 6.4, LANE = 40, FAULT = 26;
 const escape = text => text.replace(/[&<>"']/g, letter =>
   ({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&#x27;"})[letter]);
 
-/** Where the drawing has time zero and its end, and where its lanes begin and end, in pixels. */
+/** Return the layout in pixels. The time axis runs from `left` to `right`, and the lanes from `top` to `bottom`. */
 function frame(run, width) {
   const letters = Math.min(Math.max(...run.names.map(name => name.length)), Math.floor(width / 30));
   const top = 22 + FAULT * faultsOf(run).length;
@@ -213,7 +214,7 @@ function svg(run, width = 720) {
     text(x(time), 12, time ? String(time) : "0 s", ` text-anchor="middle"${attributes}`);
   }
 
-  /** Write the labels of a lane, the most important first. One that finds no room is left out. */
+  /** Draw the labels of a lane, which are given in order of importance. A label that does not fit is omitted. */
   function write(y, labels) {
     const taken = [];
     for (const {start, texts, end} of labels) {

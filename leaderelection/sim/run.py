@@ -1,4 +1,4 @@
-"""`SimRecording`: what happened in a simulation, and what can be read from it. The drawings are made from this."""
+"""`SimRecording`: the event log of a simulation, with methods that analyze the log for the drawings."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ EFFECTS = {
     "paused": ("paused", True),
     "resumes": ("paused", False),
 }
-"""What an entry changes about its candidate: the flag and its new value."""
+"""Maps a type of event to the state flag that the event changes for its candidate, and to the flag's new value."""
 
 
 class SimEvent(NamedTuple):
@@ -30,7 +30,11 @@ class SimEvent(NamedTuple):
     who: str
     when: int
     what: str
-    """leads, renews, stops, cut off, connected, paused, resumes, conflict, stale act, rejected act or prevented act."""
+    """The type of the event.
+
+    The types are "leads", "renews", "stops", "cut off", "connected", "paused", "resumes", "conflict", "stale act",
+    "rejected act" and "prevented act".
+    """
     why: str = ""
 
     def __str__(self) -> str:
@@ -43,10 +47,14 @@ class Move(NamedTuple):
     who: str
     when: int
     text: str
-    """What happened: "takes over at 22"."""
+    """A description of the change, such as "takes over at 22"."""
     why: str
     since: int
-    """When it last renewed the lease, if it stops, or when it last saw a change, if it takes over after a wait."""
+    """The start of the period that led to this change.
+
+    For a leader that stops, this is the tick of its last renewal. For a candidate that takes over after a wait, this is
+    the tick at which it last saw the lease change.
+    """
 
 
 class Span(NamedTuple, Generic[T]):
@@ -73,11 +81,11 @@ class SimRecording:
     end: int
     """The number of ticks."""
     log: tuple[SimEvent, ...]
-    """In the order in which it happened."""
+    """The events, in the order in which they happened."""
 
     @property
     def title(self) -> str:
-        """The durations."""
+        """A heading that lists the configured durations."""
         c = self.config
         return (
             f"Lease duration {number(c.lease_duration)} s, renew deadline {number(c.renew_deadline)} s, "
@@ -85,7 +93,9 @@ class SimRecording:
         )
 
     def states(self, name: str) -> list[Span[str]]:
-        """What a candidate does over time: leads, cut, paused, a combination such as "leads cut", or "" (waits).
+        """Return the states of a candidate over time.
+
+        A state is "leads", "cut", "paused", a combination such as "leads cut", or "" while the candidate just waits.
 
         :param name: one of the names with which the simulation was created
         """
@@ -98,11 +108,11 @@ class SimRecording:
         return self._spans(describe)
 
     def leaders(self) -> list[Span[int]]:
-        """How many candidates believe that they lead, over time."""
+        """Return how many candidates believe that they lead, over time."""
         return self._spans(lambda flags: sum("leads" in mine for mine in flags.values()))
 
     def faults(self) -> list[tuple[str, str, list[Span[bool]]]]:
-        """Each candidate that was cut off or paused: the kind of fault ("cut" or "paused"), the name, and when."""
+        """Return the faults, each as a tuple of its kind ("cut" or "paused"), the candidate and the time spans."""
         faults = [(kind, name, self._fault(kind, name)) for kind in ("cut", "paused") for name in self.names]
         return [fault for fault in faults if fault[2]]
 
@@ -110,9 +120,9 @@ class SimRecording:
         return [span for span in self._spans(lambda flags: kind in flags[name]) if span.value]
 
     def moves(self, name: str | None = None) -> list[Move]:
-        """The changes of leadership after the first election, of one candidate or of all.
+        """Return the changes of leadership after the first election.
 
-        :param name: the name of a candidate; None for all
+        :param name: the candidate whose changes to return, or None for all candidates
         """
         moves: list[Move] = []
         holder, renewed = "", dict.fromkeys(self.names, 0)
@@ -122,7 +132,7 @@ class SimRecording:
             elif what == "leads" and holder:
                 text = "leads again" if who == holder else "takes over"
                 if moves and (moves[-1].who, moves[-1].when) == (who, when):
-                    moves.pop()  # it stopped in the same tick, only to start a new term
+                    moves.pop()  # the candidate stopped and started a new term in the same tick, so omit the stop
                 waited = re.match(r"waited (\d+)", why)
                 moves.append(Move(who, when, f"{text} at {when}", why, when - int(waited[1] if waited else 0)))
             if what == "leads":
@@ -132,7 +142,7 @@ class SimRecording:
         return [move for move in moves if name in (None, move.who)]
 
     def summary(self) -> str:
-        """What happened, in one sentence."""
+        """Return a summary of the simulation in one sentence."""
         moves = self.moves()
         if len(moves) > 4:
             story = f"The lease is acquired {sum(entry.what == 'leads' for entry in self.log)} times"
@@ -150,18 +160,22 @@ class SimRecording:
         return f"{story}: {', '.join(results)}."
 
     def longest_pause(self) -> int:
-        """For how many seconds a process was paused without a break."""
+        """Return the length of the longest uninterrupted pause of any process, in seconds."""
         return max((span.length for kind, _, spans in self.faults() if kind == "paused" for span in spans), default=0)
 
     def margin(self) -> float:
-        """The seconds between two leaders in the worst case, with the pauses and clocks of this run."""
+        """Return the worst-case gap between two leaders in seconds, given the pauses and clock rates of this run."""
         fast, slow = float(max(self.rates)), float(min(self.rates))
-        # In a unit of time in which the fastest clock is as much too fast as the slowest one is too slow.
+        # `Config.margin` assumes clock rates between 1 - drift and 1 + drift. So rescale time such that the rate
+        # halfway between the fastest and the slowest clock is 1, and scale the result back.
         unit, drift = (fast + slow) / 2, (fast - slow) / (fast + slow)
         return round(self.config.margin(drift=drift, stall=self.longest_pause() * unit) / unit, 6)
 
     def safety(self) -> str:
-        """Whether leaders can overlap with these durations, pauses and clocks, even if they do not in this run."""
+        """Return a sentence that says whether two leaders can overlap with these durations, pauses and clock rates.
+
+        The sentence describes the worst case, so it may report a risk even if no leaders overlapped in this run.
+        """
         margin, pause = math.floor(self.margin() * 10) / 10, self.longest_pause()
         ordered = self.config.renew_deadline < self.config.lease_duration
         if ordered and margin >= 0:
@@ -195,5 +209,5 @@ class SimRecording:
 
 
 def number(value: float) -> str:
-    """Return a number with at most one decimal. Halves are rounded up, as in JavaScript."""
+    """Format a number with at most one decimal place. Halves are rounded up, as in JavaScript."""
     return f"{math.floor(value * 10 + 0.5) / 10:.1f}".removesuffix(".0")

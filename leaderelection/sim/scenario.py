@@ -1,4 +1,4 @@
-"""`Scenario`: durations, faults and clocks to simulate, as given on the command line or chosen on the page."""
+"""`Scenario`: the durations, faults and clock rates to simulate, as chosen on the command line or on the HTML page."""
 
 from __future__ import annotations
 
@@ -13,23 +13,23 @@ from leaderelection.sim.timeline import page
 
 @dataclass(frozen=True)
 class Fault:
-    """A candidate is cut off from the API server, or its process is paused."""
+    """A period in which a candidate is cut off from the API server, or in which its process is paused."""
 
     kind: Literal["cut", "paused"]
     name: str
     start: int
-    """The first second of a pause, or the last second before the candidate is cut off."""
+    """For a pause, the first paused second. For a cut, the last second in which the candidate is still connected."""
     end: int | None
-    """The first second after the fault, or None if it does not end."""
+    """The first second after the fault, or None if the fault never ends."""
 
     def active(self, time: int) -> bool:
-        """Return True if the fault affects this second."""
+        """Return whether the fault is in effect during the second `time`."""
         return self.start + (self.kind == "cut") <= time < (math.inf if self.end is None else self.end)
 
 
 @dataclass(frozen=True)
 class Scenario:
-    """What to simulate. The candidates are c1, c2 and so on."""
+    """The settings of one simulation. The candidates are named c1, c2 and so on."""
 
     config: SimConfig
     rates: tuple[Fraction, ...]
@@ -44,7 +44,7 @@ class Scenario:
         return max(40, math.ceil((last + reaction / min(Fraction(1), *self.rates)) / 10) * 10)
 
     def run(self) -> Simulation:
-        """Simulate it until shortly after the last change."""
+        """Simulate the scenario until shortly after the last event that is not a renewal."""
         last = max(entry.when for entry in self._simulate(self.limit).log if entry.what != "renews")
         return self._simulate(min(self.limit, max(40, math.ceil((last + 4) / 10) * 10)))
 
@@ -66,11 +66,11 @@ class Scenario:
         return simulation
 
     def html(self) -> str:
-        """Return a page on which the scenario can be changed. It needs no other files."""
+        """Return a self-contained HTML page on which the user can view and change the scenario."""
         return page(self.settings())
 
     def settings(self) -> dict[str, object]:
-        """Return the scenario as JSON for the page."""
+        """Return the scenario as a JSON-serializable dict, for the HTML page."""
         return {
             "lease": self.config.lease_duration,
             "renew": self.config.renew_deadline,

@@ -1,8 +1,9 @@
-"""`Simulation`: candidates in discrete time that run `ElectorCore`, the rules that production runs.
+"""`Simulation`: runs candidates in discrete time, using the same `ElectorCore` as the real elector.
 
-In each tick, every candidate that is not paused takes part in the order of the names: first the workers of all leaders
-act, then all electors run, then the leaders are counted. A standby sees changes of the lease in every tick, as with a
-watch; it writes only once per retry period. Requests take no time unless `set_store` says so.
+Each tick has three phases. First the workers of all leaders act, then all electors run, and finally the leaders are
+counted. Within a phase, the candidates take turns in the order of their names, and paused candidates do nothing. A
+standby sees changes of the lease in every tick, as if it had a watch, but writes only once per retry period. Requests
+take no time unless you configure a delay with `set_store`.
 """
 
 from __future__ import annotations
@@ -22,7 +23,10 @@ from leaderelection.sim.timeline import Timeline
 
 @dataclass(frozen=True)
 class SimConfig(Config):
-    """The durations in ticks. Unsafe ones are accepted, to show what they lead to; `safe` tells them apart."""
+    """The durations of a simulation, in ticks.
+
+    Unsafe durations are accepted, so that you can see what they lead to. `safe` returns whether the durations are safe.
+    """
 
     lease_duration: int = 15
     renew_deadline: int = 10
@@ -37,19 +41,19 @@ class SimConfig(Config):
 
 
 class _Store:
-    """The lease with all its versions, so that reads can be late or stale. It starts without a holder."""
+    """The simulated lease, which starts without a holder. All versions are kept, so that reads can be late or stale."""
 
     def __init__(self) -> None:
         self.records = [Record(version=Version("lease", "0"))]
         self._written_at = [0]
 
     def read(self, until: int, stale: int) -> Record:
-        """Return the lease as of tick `until`, and `stale` versions older than that."""
+        """Return the version that is `stale` writes older than the version that was current at tick `until`."""
         count = bisect_right(self._written_at, until)
         return self.records[max(count - 1 - stale, 0)]
 
     def write(self, write: Write, now: int, *, cas: bool) -> Record | None:
-        """Store the record and return it, or return None if another version is stored than the write replaces."""
+        """Store the record and return it. With `cas`, return None if the write is based on an outdated version."""
         if cas and write.replaces != self.records[-1].version:
             return None
         self.records.append(replace(write.record, version=Version("lease", str(len(self.records)))))
@@ -65,7 +69,7 @@ class _Reply:
     record: Record | None
     """The record as stored, or None if the write was rejected."""
     retry: bool
-    """If the write was rejected, read the lease and write once more."""
+    """Whether the candidate should read the lease and write once more if the write was rejected."""
 
 
 @dataclass
@@ -73,7 +77,7 @@ class _Candidate:
     core: ElectorCore
     cut: bool = False
     paused: bool = False
-    # The clock shows `reading` at tick `since`.
+    # The candidate's clock showed `reading` at tick `since`, and advances by `rate` per tick.
     rate: Fraction = Fraction(1)
     reading: Fraction = Fraction(0)
     since: int = 0
@@ -88,21 +92,24 @@ class _Candidate:
     why: str = field(default="", repr=False)
 
     def clock(self, now: int) -> float:
-        # A fraction, so that times are exact; the core only adds and compares them.
+        # The result is a Fraction, so that times are exact. It can stand in for a float, because the core only adds and
+        # compares times.
         return cast("float", self.reading + self.rate * (now - self.since))
 
 
 class Simulation:
-    """Candidates that compete for one lease, which has no holder at first. All start at tick 0.
+    """A simulation of candidates that compete for one lease.
+
+    The lease has no holder at first, and all candidates start at tick 0.
 
     :param config: the durations of all candidates, in ticks of one second
-    :param names: one for each candidate
-    :param cas: if False, writes replace whatever is stored, as without optimistic locking
-    :param snapshot_reads: all candidates read the lease as it was before the current tick
-    :param guard: workers check the deadline of their term right before they act
-    :param fencing: the resource on which the workers act rejects those of earlier terms
+    :param names: the names of the candidates
+    :param cas: whether writes use compare-and-swap. If False, a write replaces whatever is stored
+    :param snapshot_reads: if True, all candidates read the lease as it was before the current tick
+    :param guard: if True, workers check the deadline of their term right before they act
+    :param fencing: if True, the resource on which the workers act rejects actions from earlier terms
     :param worker: called as `worker(name, term)` for each action that takes effect
-    :raises ValueError: there is no name, or one is empty or repeated
+    :raises ValueError: no name is given, or a name is empty or repeated
     """
 
     def __init__(
@@ -125,7 +132,7 @@ class Simulation:
         self.overlap = 0
         """The number of ticks with more than one leader."""
         self.double_acts = 0
-        """The sum of all leaders but one, over all ticks."""
+        """The number of extra leaders, summed over all ticks. For example, a tick with three leaders adds 2."""
         self.conflicts = 0
         """The number of writes that were rejected because the lease had changed."""
         self.stale_acts = 0
@@ -148,7 +155,7 @@ class Simulation:
 
     @property
     def version(self) -> int:
-        """The number of writes that the lease has seen."""
+        """The number of successful writes to the lease."""
         return len(self._store.records) - 1
 
     @property
@@ -161,7 +168,7 @@ class Simulation:
         return [name for name, candidate in self._candidates.items() if candidate.core.term is not None]
 
     def timeline(self) -> Timeline:
-        """Return what has happened so far, to be drawn."""
+        """Return a recording of what has happened so far, which can be drawn as text, SVG or HTML."""
         rates = tuple(candidate.rate for candidate in self._candidates.values())
         return Timeline(self.config, tuple(self._candidates), rates, self.now, tuple(self.log))
 
@@ -175,7 +182,8 @@ class Simulation:
         candidate = self._candidate(name)
         if not candidate.cut:
             candidate.cut, candidate.reply = True, None
-            # The last tick that it took part in, unless something else was logged since.
+            # Date the event at the last tick in which the candidate was connected. If the log already has a later
+            # event, use the time of that event, so that the log stays in order.
             self.log.append(SimEvent(name, max([self.now - 1, 0, *(entry.when for entry in self.log[-1:])]), "cut off"))
 
     def heal(self, name: str) -> None:
@@ -189,7 +197,7 @@ class Simulation:
             self._log(candidate, "connected")
 
     def pause(self, name: str) -> None:
-        """Suspend the process of a candidate. Its clock continues.
+        """Suspend the process of a candidate. The candidate's clock keeps running.
 
         :param name: one of the names with which the simulation was created
         """
@@ -199,7 +207,7 @@ class Simulation:
             self._log(candidate, "paused")
 
     def resume(self, name: str) -> None:
-        """Let a paused process continue where it was: its worker acts before its elector checks the lease.
+        """Resume a paused process. In the next tick, its worker acts before its elector checks the lease.
 
         :param name: one of the names with which the simulation was created
         """
@@ -209,7 +217,7 @@ class Simulation:
             self._log(candidate, "resumes")
 
     def set_clock(self, name: str, *, rate: Fraction | int = 1, offset: Fraction | int = 0) -> None:
-        """Let a candidate's clock run at `rate` from now on, after it has jumped by `offset`.
+        """Move a candidate's clock by `offset`, and let the clock run at `rate` from now on.
 
         :param name: one of the names with which the simulation was created
         :param rate: seconds on this clock per tick
@@ -225,11 +233,11 @@ class Simulation:
         candidate.rate, candidate.reading, candidate.since = Fraction(rate), reading + offset, self.now
 
     def set_store(self, name: str, *, delay: int = 0, lose_replies: bool = False, stale: int = 0) -> None:
-        """Change how the store answers a candidate.
+        """Change how the simulated API server, which stores the lease, answers a candidate.
 
         :param name: one of the names with which the simulation was created
         :param delay: the number of ticks until a reply arrives
-        :param lose_replies: writes are applied, but their replies are lost; rejections arrive
+        :param lose_replies: if True, the replies to successful writes are lost. Replies to rejected writes still arrive
         :param stale: reads return a version that is older by this many writes
         :raises ValueError: `delay` or `stale` is not an integer of at least 0
         """
@@ -267,7 +275,7 @@ class Simulation:
             self.now += 1
 
     def _act(self, candidate: _Candidate) -> None:
-        """Let the worker act if its candidate leads or has not noticed that it does not."""
+        """Let the worker act if its candidate believes that it leads, even if that belief is out of date."""
         core = candidate.core
         if core.term is None:
             return
@@ -347,7 +355,7 @@ class Simulation:
             self._read(candidate, may_write=True)
 
     def _follow_leadership(self, candidate: _Candidate) -> None:
-        """Log whether the candidate has become or stopped being the leader."""
+        """Log an event if the candidate has started or stopped leading."""
         core = candidate.core
         term = None if core.term is None else core.term.number
         if term == candidate.logged_term:

@@ -1,7 +1,10 @@
-"""Draws a run as SVG: the faults, a lane per candidate with the reasons above it, and the number of leaders below.
+"""Draws a simulation as SVG.
 
-Shapes carry the meaning, so the drawing can be read without colours: a bar leads, a thin line waits, dashes are cut off
-and dots are paused.
+The drawing shows the faults at the top, then one horizontal lane per candidate, and the number of leaders at the
+bottom. Labels above each lane explain why the candidate's state changes.
+
+Each state has its own shape, so the drawing can be read without colours. A thick bar means that the candidate leads,
+and a thin line means that it waits. A dashed line means that it is cut off, and a dotted line means that it is paused.
 """
 
 from __future__ import annotations
@@ -20,7 +23,7 @@ _LANE = 40
 _FAULT = 26
 
 REASONS = {"leads cut": "cannot renew", "": "sees no change"}
-"""Why a candidate stops or takes over, by its state before."""
+"""The label that explains why a candidate stops or takes over, keyed by the candidate's previous state."""
 
 STYLE = """
 .timeline{font:12px system-ui,sans-serif;fill:#1c2024}
@@ -51,7 +54,10 @@ STYLE = """
 
 
 class Frame(NamedTuple):
-    """Where the drawing has time zero and its end, and where its lanes begin and end, in pixels."""
+    """The layout of a drawing, in pixels.
+
+    The time axis runs from `left` to `right`, and the lanes lie between `top` and `bottom`.
+    """
 
     width: int
     left: int
@@ -70,11 +76,15 @@ class Frame(NamedTuple):
 
 
 class _Label(NamedTuple):
-    """A text that starts at a time. With `end`, it must end before that; otherwise it may also end at `start`."""
+    """A text to draw at the time `start`.
+
+    If `end` is set, the text begins at `start` and must fit before `end`. Otherwise the text is drawn to the right of
+    `start`, or to the left if there is no room on the right.
+    """
 
     start: int
     texts: tuple[str, ...]
-    """The first that fits is drawn."""
+    """Alternative texts for the label. The first text that fits is drawn."""
     end: int | None = None
 
 
@@ -122,7 +132,7 @@ class _Drawing:
             self._mark(time, ' class="soft"')
 
     def shades(self) -> None:
-        """Shade the times without a leader or with several."""
+        """Shade the periods in which there is no leader, or more than one leader."""
         for span in self.run.leaders():
             if span.value != 1:
                 x, width = number(self._x(span.start)), number(span.length * self._scale)
@@ -131,7 +141,7 @@ class _Drawing:
                 self.parts.append(f'<rect class="{kind}" x="{x}" y="{y}" width="{width}" height="{height}"/>')
 
     def lane(self, name: str, y: int) -> None:
-        """Draw what one candidate does, and why that changes."""
+        """Draw the lane of one candidate, with labels that explain why its state changes."""
         letters, spans, moves = self.frame.letters, self.run.states(name), self.run.moves(name)
         shown = name if len(name) <= letters else "…" + name[1 - letters :]
         self._text(self.frame.left - 10, y + 4, shown, ' font-weight="600" text-anchor="end"')
@@ -177,7 +187,7 @@ class _Drawing:
             self.parts.append(f'<path class="{"paper" if span.value else "waits"}" d="{path}"/>')
 
     def _labels(self, y: int, labels: Iterable[_Label]) -> None:
-        """Write the labels of a lane, the most important first. One that finds no room is left out."""
+        """Draw the labels of a lane, which are given in order of importance. A label that does not fit is omitted."""
         taken: list[tuple[float, float]] = []
         for label in labels:
             at = self._x(label.start)

@@ -1,7 +1,7 @@
 """`Timeline`: a recorded run that can be drawn, or explored on a page in a browser.
 
-The page simulates and draws in JavaScript, so that it can follow the mouse. `rules.js` has copies of the rules and the
-drawing, and a test compares them with the originals.
+The page simulates and draws in JavaScript, so that it can update while the user drags a control. `rules.js` therefore
+has JavaScript copies of the election rules and of the drawing code. A test compares the copies with the Python code.
 """
 
 from __future__ import annotations
@@ -20,15 +20,15 @@ class Timeline(SimRecording):
     """A recorded simulation, and its drawings."""
 
     def text(self) -> str:
-        """Return a drawing for terminals."""
+        """Return a plain-text drawing for terminals."""
         return text(self)
 
     def svg(self) -> str:
-        """Return a drawing for documents."""
+        """Return an SVG drawing for documents."""
         return svg(self)
 
     def html(self) -> str:
-        """Return a page to explore the run in a browser. It needs no other files."""
+        """Return a self-contained HTML page on which the user can explore the simulation."""
         return page(
             {
                 "lease": self.config.lease_duration,
@@ -43,9 +43,10 @@ class Timeline(SimRecording):
 
 
 def page(shown: Mapping[str, object]) -> str:
-    """Return the page, which needs no other files and no network.
+    """Return the simulator's HTML page, which needs no other files and no network.
 
-    :param shown: a run that was recorded, if it has a `log`, otherwise the settings that the user can change
+    :param shown: the data to show. If it has the key `log`, it is a recorded simulation. Otherwise it holds the
+        settings of a scenario, which the user can change on the page
     """
     shared = {"EFFECTS": EFFECTS, "REASONS": REASONS, "STATES": STATES, "STYLE": STYLE, "shown": shown}
     directory = files(__package__)

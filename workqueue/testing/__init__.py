@@ -1,4 +1,4 @@
-"""Tools to test work queues, and code that uses them.
+"""Tools for testing work queues and the code that uses them.
 
 `~pysedna.testing.FakeClock` is a clock that only the test advances. `queue_machine` checks that a queue has the
 properties of `~workqueue.WorkQueue`, and calls the queue through a `QueueAdapter`. Only `queue_machine` and

@@ -1,7 +1,7 @@
-"""`QueueAdapter`, through which the test tools use a queue, and `QueueCapabilities`, which describes what it supports.
+"""`QueueAdapter` and `QueueCapabilities`, which tell the test tools how to call a queue and which features it has.
 
-Adapters return plain values instead of raising, since every queue has its own exceptions. `workqueue.testing.adapters`
-has the adapters for the queues of this package.
+Every queue has its own exception classes, so adapters report results such as "no item is ready" as plain values instead
+of raising. `workqueue.testing.adapters` has the adapters for the queues of this package.
 """
 
 from __future__ import annotations
@@ -29,70 +29,76 @@ class Call(Protocol[T_co]):
 
 @dataclass(frozen=True, slots=True)
 class QueueCapabilities:
-    """The features that a queue supports. The others are neither called nor expected."""
+    """The features that a queue supports. The test tools neither use nor check a feature that is set to False."""
 
     order: bool = True
     """`get` returns items in the order of `WorkQueue`. If False, any ready item may be next."""
     priorities: bool = True
-    """Items have priorities (`priority`). If False, each add has the priority None."""
+    """Items have priorities, and the adapter implements `priority`. If False, items are added with priority None."""
     delays: bool = True
-    """`add_after`."""
+    """The adapter implements `add_after`."""
     rate_limits: bool = True
-    """`add_rate_limited`, `forget` and `num_requeues`."""
+    """The adapter implements `add_rate_limited`, `forget` and `num_requeues`."""
     cancel: bool = True
-    """`cancel`."""
+    """The adapter implements `cancel`."""
     batches: bool = True
     """`get` and `start_get` can return more than one item. If False, the limit is always 1."""
     misuse: bool = True
     """`done` rejects an item that is not in process. If False, this is not tested."""
     blocking: bool = True
-    """`start_get`."""
+    """The adapter implements `start_get`."""
     drain: bool = True
-    """`start_drain`."""
+    """The adapter implements `start_drain`."""
 
 
 class QueueAdapter(ABC):
-    """Creates a new queue for one example and calls it. Items are small ints.
+    """Creates a new queue for one Hypothesis example, and forwards the test's calls to that queue.
 
-    `add`, `get`, `done` and `shut_down` are required, the others if `QueueCapabilities` has them. All are called from
-    the test's thread and must return at once.
+    Every adapter must implement `add`, `get`, `done` and `shut_down`. The other methods are required only for the
+    features that are enabled in `QueueCapabilities`. All methods are called from the test's thread and must not block.
+    The items are small ints.
 
-    The rules are those of `WorkQueue`. In short: items with the highest priority come first, and items with the same
-    priority in the order in which they became ready; delayed items become ready when they are due.
+    The queue is expected to follow the rules of `WorkQueue`. In short, items with the highest priority are returned
+    first, and items with the same priority are returned in the order in which they became ready. Delayed items become
+    ready when they are due.
     """
 
     @abstractmethod
     def add(self, item: int, priority: int | None) -> None:
-        """Add `item`. Ignored after shutdown.
+        """Add `item` to the queue. After shutdown, the queue ignores the item.
 
         :param item: a small integer that the test chose
-        :param priority: higher goes first; None means the item's priority if it is in process, otherwise 0
+        :param priority: higher values are returned first. With None, an item that is in process keeps its current
+            priority, and any other item gets 0
         """
 
     @abstractmethod
     def get(self, limit: int) -> list[int] | None:
-        """Return up to `limit` items without waiting: [] if none is ready, None if the queue was also shut down.
+        """Return up to `limit` ready items without waiting.
+
+        If no item is ready, return an empty list, or None if the queue has been shut down.
 
         :param limit: the largest number of items to return, at least 1
         """
 
     @abstractmethod
     def done(self, item: int) -> bool:
-        """End the processing of `item`. Returns False if the queue rejects it, because it is not in process.
+        """End the processing of `item`. Returns False if the queue rejects the call because the item is not in process.
 
         :param item: a small integer that the test chose
         """
 
     @abstractmethod
     def shut_down(self) -> None:
-        """Ignore further adds and drop waiting items. `get` still returns ready ones."""
+        """Ignore further adds, and drop the items that are not yet due. `get` still returns ready items."""
 
     def add_after(self, item: int, delay: float, priority: int | None) -> None:
-        """Add `item` after `delay` seconds, or at once if that is 0 or less.
+        """Add `item` after `delay` seconds, or at once if `delay` is 0 or less.
 
         :param item: a small integer that the test chose
         :param delay: seconds on the queue's clock
-        :param priority: higher goes first; None means the item's priority if it is in process, otherwise 0
+        :param priority: higher values are returned first. With None, an item that is in process keeps its current
+            priority, and any other item gets 0
         """
         raise _lacks(self, "add_after")
 
@@ -100,7 +106,8 @@ class QueueAdapter(ABC):
         """Add `item` after the delay that the rate limiter returns.
 
         :param item: a small integer that the test chose
-        :param priority: higher goes first; None means the item's priority if it is in process, otherwise 0
+        :param priority: higher values are returned first. With None, an item that is in process keeps its current
+            priority, and any other item gets 0
         """
         raise _lacks(self, "add_rate_limited")
 
@@ -119,14 +126,16 @@ class QueueAdapter(ABC):
         raise _lacks(self, "num_requeues")
 
     def priority(self, item: int) -> int | None:
-        """Return the priority of `item` in process or else queued, or None if it is neither.
+        """Return the priority with which `item` is being processed, or else the priority with which it is queued.
+
+        Return None if the item is neither in process nor queued.
 
         :param item: a small integer that the test chose
         """
         raise _lacks(self, "priority")
 
     def cancel(self, item: int) -> bool:
-        """Remove the item's queued entry, whether waiting, ready or pending. Returns True if there was one.
+        """Remove `item` from the queue, whether it is waiting, ready or pending. Returns True if it was queued.
 
         :param item: a small integer that the test chose
         """
@@ -140,10 +149,10 @@ class QueueAdapter(ABC):
         raise _lacks(self, "advance")
 
     def start_get(self, limit: int, timeout: float | None) -> Call[list[int] | None]:
-        """Start a `get` that waits for an item. Returns when that call waits or has finished.
+        """Start a blocking `get` in the background, and return as soon as that call is waiting or has finished.
 
-        The call's result is that of `get`, or [] after `timeout` seconds on the queue's clock. With a limit above 1 it
-        waits for the first item, never for more.
+        The result of the call is the same as for `get`, or an empty list if `timeout` seconds pass on the queue's
+        clock. With a limit above 1, the call waits only for the first item, and never for more items to fill the batch.
 
         :param limit: the largest number of items to return, at least 1
         :param timeout: seconds to wait for an item; None waits without limit
@@ -151,16 +160,19 @@ class QueueAdapter(ABC):
         raise _lacks(self, "start_get")
 
     def start_drain(self, timeout: float | None) -> Call[bool]:
-        """Shut down and start to wait until all ready and running items are done. Returns when that call waits.
+        """Start a drain in the background, and return as soon as that call is waiting.
 
-        The call's result is False if `timeout` seconds passed on the queue's clock first, or `shut_down` was called.
+        A drain shuts the queue down, and then waits until all items that are ready or in process are done. The result
+        of the call is False if `timeout` seconds pass on the queue's clock first, or if `shut_down` is called.
 
         :param timeout: seconds to wait for the workers; None waits without limit
         """
         raise _lacks(self, "start_drain")
 
     def numbers(self) -> Mapping[str, float]:
-        """Return the queue's own statistics, which are compared with the expected values. By default there are none.
+        """Return the queue's own statistics, which the test compares with the expected values.
+
+        The default implementation returns an empty dict.
 
         A key is a field of `workqueue.Statistics`, such as ``"ready"``, or the name of one of client-go's metrics, such
         as ``"workqueue_depth"``.
@@ -168,7 +180,7 @@ class QueueAdapter(ABC):
         return {}
 
     def close(self) -> None:  # noqa: B027 - most adapters have nothing to free
-        """Free the adapter's resources after an example. No call is running then, unless the example failed."""
+        """Free the adapter's resources after an example. All background calls have ended, unless the example failed."""
 
 
 _NEEDED_BY = {
@@ -182,7 +194,10 @@ _NEEDED_BY = {
 
 
 def check_adapter(adapter: QueueAdapter, capabilities: QueueCapabilities, *, timed: bool) -> None:
-    """Raise TypeError if the adapter lacks a method that a capability needs, or `advance` if the queue is `timed`."""
+    """Raise TypeError if the adapter lacks a method that an enabled capability needs.
+
+    If `timed` is True, the queue depends on a clock, so the adapter must also implement `advance`.
+    """
     needed = [(name, what) for what, names in _NEEDED_BY.items() if getattr(capabilities, what) for name in names]
     if timed:
         needed.append(("advance", "delays, rate_limits and ageing"))

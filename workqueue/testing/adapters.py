@@ -35,7 +35,7 @@ METRICS = (
 T = TypeVar("T")
 
 ROUNDS = 20
-"""Iterations of the event loop after which every task that can run has run."""
+"""The number of event loop iterations that is enough for every runnable task to run."""
 
 
 class CommonAdapter(QueueAdapter):
@@ -95,7 +95,7 @@ class CommonAdapter(QueueAdapter):
         self.clock.advance(seconds)
 
     def numbers(self) -> Mapping[str, float]:
-        """Return the length, the statistics and all metrics."""
+        """Return the queue's length, its statistics and all of its metrics."""
         scraped = (sample for metric in self._provider.registry.collect() for sample in metric.samples)
         metrics = {sample.name: sample.value for sample in scraped if sample.name in METRICS}
         return {**asdict(self.queue.statistics()), "ready": len(self.queue), **metrics}
@@ -141,7 +141,11 @@ class WorkQueueAdapter(CommonAdapter):
 
 
 class TaskCall(Generic[T]):
-    """A `Call` as a task of `loop`, which runs only during calls of this class. Returns when the task waits."""
+    """A `Call` that runs as a task of `loop`.
+
+    The event loop runs only while a method of this class is executing. The constructor returns as soon as the task is
+    waiting or has finished.
+    """
 
     def __init__(self, loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> None:
         self._loop = loop
@@ -167,7 +171,7 @@ class TaskCall(Generic[T]):
 class AsyncWorkQueueAdapter(CommonAdapter):
     """Adapter for an `AsyncWorkQueue`, or for the queue that `make` returns when called with the same arguments.
 
-    It has its own event loop, which runs in the calling thread during calls of the adapter.
+    The adapter has its own event loop, which runs in the calling thread, and only while the adapter is being called.
 
     :param make: a class or factory with the parameters of `AsyncWorkQueue`
     :param max_priority_age: seconds, passed to the queue; give `queue_machine` the same value

@@ -22,16 +22,16 @@ class _Sleeper:
         self.wake = wake
 
     def is_due(self, now: float) -> bool:
-        # Check both the sum and the difference, since either may be rounded: callers that wait for a duration expect
-        # the sum, and callers that wait until a certain time have passed the difference.
+        # Floating-point rounding can make these two comparisons disagree, so accept either. The first suits callers
+        # that wait for a duration. The second suits callers that computed the timeout as a deadline minus `now()`.
         return now >= self._since + self._timeout or now - self._since >= self._timeout
 
 
 class FakeClock(Clock):
     """A `workqueue.Clock` whose time changes only by `advance`. Thread-safe.
 
-    The timeout of a wait counts from the waiting thread's last `now()`. So a test may advance the clock between that
-    call and the wait without making the thread sleep too long.
+    The timeout of a wait counts from the waiting thread's last call of `now()`. So if a test advances the clock after a
+    thread has read the time but before it has begun to wait, the thread still wakes up on time.
 
     >>> from workqueue import WorkQueue
     >>> clock = FakeClock()
@@ -63,8 +63,8 @@ class FakeClock(Clock):
     def advance(self, seconds: float) -> None:
         """Advance the clock and wake the threads and tasks whose timeout has passed.
 
-        Returns when they have been notified, not when they have run. The caller must not hold a condition on which
-        another thread waits.
+        This method returns as soon as the waiters have been notified, so they may not have run yet. The caller must not
+        hold the lock of a condition on which another thread waits.
 
         :param seconds: how far to move the clock forward
         :raises ValueError: `seconds` is negative or not finite
@@ -73,7 +73,9 @@ class FakeClock(Clock):
         with self._changed:
             self._now += seconds
             due = [sleeper for sleeper in self._sleepers if sleeper.is_due(self._now)]
-        for sleeper in due:  # without our lock, since waiting threads read the clock while they hold their condition
+        # Wake the sleepers without holding our lock. Waiting threads read the clock while they hold their condition, so
+        # acquiring the two locks in the opposite order could deadlock.
+        for sleeper in due:
             sleeper.wake()
 
     def sleepers(self) -> int:
@@ -87,7 +89,7 @@ class FakeClock(Clock):
 
         :param count: how many threads and tasks must be waiting on this clock
         :param timeout: seconds of real time, regardless of the fake clock
-        :raises TimeoutError: this did not happen within `timeout` real seconds
+        :raises TimeoutError: fewer than `count` threads and tasks were waiting after `timeout` real seconds
         """
         with self._changed:
             if not self._changed.wait_for(lambda: self._count_sleeping() >= count, timeout):
@@ -124,7 +126,7 @@ class FakeClock(Clock):
         waiting = True
 
         def expire() -> None:
-            # Otherwise the wait has already ended, or an earlier `advance` is about to end it.
+            # Do nothing if the wait has already ended, or if an earlier `advance` is about to end it.
             if waiting and not limit.expired():
                 limit.reschedule(loop.time())
 
@@ -148,7 +150,7 @@ class FakeClock(Clock):
     def _enter(self, timeout: float, wake: Callable[[], None]) -> _Sleeper | None:
         """Register a sleeper, or return None if the timeout has already passed."""
         with self._changed:
-            read_at = self._last_read.__dict__.pop("value", self._now)  # used for one wait only
+            read_at = self._last_read.__dict__.pop("value", self._now)  # each `now()` applies to only one wait
             sleeper = _Sleeper(read_at, validate_seconds(timeout), wake)
             if sleeper.is_due(self._now):
                 return None

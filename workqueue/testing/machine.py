@@ -1,7 +1,7 @@
 """`queue_machine`: a Hypothesis state machine that compares any work queue with `QueueModel`.
 
-Hypothesis runs random sequences of adds, gets, cancellations, waiting calls, shutdowns and clock changes on both, and
-shrinks those that fail. `RuleBroken` then lists the steps.
+Hypothesis runs random sequences of adds, gets, cancellations, blocking calls, shutdowns and clock changes on both the
+queue and the model. If a sequence fails, Hypothesis shrinks it, and the `RuleBroken` error lists the remaining steps.
 """
 
 from __future__ import annotations
@@ -37,22 +37,28 @@ def queue_machine(
 ) -> type[RuleBasedStateMachine]:
     """Return a state machine that fails with `RuleBroken` if the queue breaks a rule of `WorkQueue`.
 
-    The rules: an item is never handed out to two workers at once, nor without having been added; an item added before
-    shutdown is handed out, cancelled or (if it is waiting) dropped at shutdown; an item is queued at most once, also
-    while it is being processed; no item is handed out before it is due; the order follows priority, age and time; a
-    waiting call ends exactly when it should; each of `numbers()` is right.
+    The state machine checks these rules:
 
-    Run it like any state machine of Hypothesis: `run_state_machine_as_test(machine, settings=...)`, or
-    `TestMyQueue = machine.TestCase` for pytest and unittest, with `TestMyQueue.settings`. A step takes about a
-    millisecond on a queue in memory; a hundred examples of 50 steps find most bugs.
+    - An item is never handed out to two workers at once, and never without having been added.
+    - An item that was added before shutdown is eventually handed out, unless it is cancelled or is not yet due at
+      shutdown.
+    - An item is queued at most once, even while it is being processed.
+    - No item is handed out before it is due.
+    - Items are handed out by priority and then in the order in which they became ready, except when ageing applies.
+    - A blocking call ends exactly when it should.
+    - Each value that the adapter's `numbers()` returns is correct.
+
+    Run the result like any Hypothesis state machine. Either call `run_state_machine_as_test(machine, settings=...)`, or
+    define `TestMyQueue = machine.TestCase` for pytest and unittest, and set `TestMyQueue.settings`. With an in-memory
+    queue, a step takes about a millisecond. A hundred examples of 50 steps find most bugs.
 
     :param make_adapter: returns an adapter with a new, empty queue for each example, such as the adapter's class
-    :param capabilities: the features that the queue supports; by default all those of `WorkQueue`
-    :param max_priority_age: the setting of the queue in seconds, or None if the queue has no ageing. Choose a few
+    :param capabilities: the features that the queue supports; by default all features of `WorkQueue`
+    :param max_priority_age: the queue's `max_priority_age` in seconds, or None if the queue has no ageing. Choose a few
         seconds, so that items often reach that age
     :param retry_delay: returns the delay in seconds of the queue's rate limiter for a number of earlier failures; by
         default the delay doubles from 1 s up to 1000 s
-    :param call_timeout: real seconds to wait for a call that has to end
+    :param call_timeout: how many real seconds to wait for a blocking call that is expected to end
     :raises TypeError: on the first example, if the adapter lacks a method that the capabilities need
     """
     given = QueueCapabilities() if capabilities is None else capabilities
@@ -66,7 +72,7 @@ def queue_machine(
 
 
 class RuleBroken(AssertionError):
-    """The queue broke a rule. The message says which, and lists the steps that led to it."""
+    """The queue broke a rule. The message names the rule, and lists the steps that led to the failure."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,7 +90,10 @@ class _Settings:
 
 @dataclass(frozen=True, slots=True)
 class _Get:
-    """A waiting `get`. All that wait at once have the same deadline, so it does not matter which one gets an item."""
+    """A call of `get` that is waiting for an item.
+
+    All calls that wait at the same time have the same deadline, so it does not matter which call receives an item.
+    """
 
     call: Call[list[int] | None]
     limit: int
@@ -97,11 +106,11 @@ class _Drain:
     deadline: float
 
 
-# -- strategies; `runner` returns the machine --------------------------------------------------------------------------
+# -- Hypothesis strategies; `st.runner()` gives them access to the running state machine -------------------------------
 
 NONE = st.none()
 PRIORITIES = NONE | st.integers(-2, 2)
-# Never whole numbers, unlike all other times, so that no item becomes due at the moment of a timeout.
+# Timeouts are never whole seconds, unlike all other times, so that no item becomes due at the moment of a timeout.
 TIMEOUTS = NONE | st.sampled_from((0.5, 1.5, 2.5, 3.5, 4.5))
 
 
@@ -126,7 +135,11 @@ def _timeouts(machine: _QueueMachine) -> st.SearchStrategy[float | None]:
 
 
 def _seconds(machine: _QueueMachine) -> st.SearchStrategy[int]:
-    """Draw whole seconds, often just before, at or after the time when an item becomes due or aged."""
+    """Draw how many whole seconds to advance the clock.
+
+    The result often moves the clock to just before, exactly at or just after the time when an item becomes due or
+    reaches `max_priority_age`.
+    """
     model, ages = machine.model, machine.settings_of_queue.max_priority_age
     turns = [entry.due for entry in model.waiting().values()]
     turns += [entry.ready_at[0] + ages for entry in model.ready().values()] if ages is not None else []
@@ -160,7 +173,7 @@ class _QueueMachine(RuleBasedStateMachine):
 
     @initialize(open_for=st.sampled_from((80, 40, 20, 0)), check_each_step=st.booleans())
     def begin(self, open_for: int, check_each_step: bool) -> None:
-        """Choose the number of steps before the first shutdown, and whether to check the numbers after each step."""
+        """Choose how many steps must run before a shutdown, and whether to check `numbers()` after each step."""
         self.open_for, self.check_each_step = open_for, check_each_step
 
     # -- adding ------------------------------------------------------------------------------------------------------
@@ -215,7 +228,7 @@ class _QueueMachine(RuleBasedStateMachine):
     @precondition(lambda self: self.settings_of_queue.max_priority_age is not None and self.model.ready())
     @rule(item=item_drawn, seconds=_from_machine(_seconds), count=st.integers(1, 2 * AGEING_INTERVAL))
     def flood(self, item: int, seconds: int, count: int) -> None:
-        """Add and process urgent items repeatedly, so that other items are handed out only because of their age."""
+        """Add and process a high-priority item repeatedly, so that other items are handed out only through ageing."""
         self.advance(seconds)
         for _ in range(count):
             self.add(item, 3)
@@ -246,7 +259,7 @@ class _QueueMachine(RuleBasedStateMachine):
         return items
 
     def check_hand_out(self, item: int, first: set[int | None]) -> None:
-        """Check that `item` may be handed out. `first`: the items that are next in order."""
+        """Check that `item` may be handed out, given that the model expects one of the items in `first` next."""
         model = self.model
         if item in model.running:
             self.fail(f"{item} was handed out to two workers at once")
@@ -307,7 +320,8 @@ class _QueueMachine(RuleBasedStateMachine):
     def advance(self, seconds: int) -> None:
         until = self.model.now + seconds
         waiting: Sequence[_Get | _Drain] = [*self.gets, *self.drains]
-        # Stop at each deadline: otherwise it would be uncertain whether an item became ready before the timeout.
+        # Advance in steps that end at the deadlines of the waiting calls. After one large step, it would be uncertain
+        # whether an item became ready before or after a call timed out.
         stops = {min(call.deadline, until) for call in waiting} | {until}
         for stop in sorted(stops):
             step = stop - self.model.now
@@ -349,7 +363,7 @@ class _QueueMachine(RuleBasedStateMachine):
 
     @rule()
     def check_state(self) -> None:
-        """Compare the queue's numbers and priorities with the model's."""
+        """Compare the queue's statistics and the priorities of its items with the model."""
         with self.step("check_state()", quiet=True):
             self.check_numbers()
             for item in ITEMS if self.can.priorities else ():
@@ -367,7 +381,10 @@ class _QueueMachine(RuleBasedStateMachine):
         self.compare(f"num_requeues({item})", self.queue.num_requeues(item), self.model.num_requeues(item))
 
     def check_gets(self) -> None:
-        """Check that waiting calls got the ready items, and that others ended only by timeout or shutdown."""
+        """Check the waiting calls of `get`.
+
+        They must have received the ready items. A call that received no item may end only by timeout or shutdown.
+        """
         if not self.gets:
             return
         model, (limit, deadline) = self.model, (self.gets[0].limit, self.gets[0].deadline)
@@ -405,7 +422,10 @@ class _QueueMachine(RuleBasedStateMachine):
         return items
 
     def check_drains(self, *, ended: bool = False) -> None:
-        """Check that a drain ends only when all items are done, after its timeout, or by `shut_down` (`ended`)."""
+        """Check that a drain ends only when all items are done, when it times out, or when `shut_down` is called.
+
+        :param ended: True if `shut_down` was just called
+        """
         for drain in list(self.drains):
             over = self.model.idle or ended or self.model.now >= drain.deadline
             if not self.wait_for_calls([drain.call], int(over)):

@@ -1,7 +1,7 @@
 """`QueueModel`: a simple reference implementation of the work queue's rules, for `queue_machine`.
 
-It keeps one dict of items and scans it: easy to verify, but far too slow for use. Time passes only by `advance`, and
-items become ready at the moment when they are due.
+The model keeps all queued items in one dict, which it scans for each operation. That makes it easy to verify, but far
+too slow for production. Time passes only when `advance` is called, and items become ready exactly when they are due.
 """
 
 from __future__ import annotations
@@ -12,22 +12,22 @@ from dataclasses import dataclass
 from workqueue.core import AGEING_INTERVAL
 
 Moment = tuple[float, int]
-"""A time and the number of the call, which decides the order of equal times."""
+"""A time, and the sequence number of a call to the model. The sequence number breaks ties between equal times."""
 
 
 @dataclass(slots=True)
 class Queued:
-    """A queued item. It is waiting until it is due, then ready, or pending while it is in process."""
+    """A queued item. The item is waiting until it is due. After that it is ready, or pending if it is in process."""
 
     priority: int
     due: float
     waits: bool
     ready_at: Moment
-    """When it became ready; used for ageing."""
+    """When the item became ready. Ageing uses this time."""
     place: Moment
-    """When it got its priority; determines the order among items with the same one."""
+    """When the item became ready or its priority was last raised. This time orders items of equal priority."""
     asked_at: float
-    """When it was added or, if that is later, due; the queue duration counts from here."""
+    """When the item was added or, for a delayed item, when it became due. The queue duration counts from this time."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,7 +71,8 @@ class QueueModel:
         """See `WorkQueue.add`.
 
         :param item: the integer that stands for a key
-        :param priority: higher goes first; None means the item's priority if it is in process, otherwise 0
+        :param priority: higher values are returned first. With None, an item that is in process keeps its current
+            priority, and any other item gets 0
         """
         if self.shutting_down:
             self._dropped += 1
@@ -83,7 +84,8 @@ class QueueModel:
 
         :param item: the integer that stands for a key
         :param delay: seconds on the queue's clock
-        :param priority: higher goes first; None means the item's priority if it is in process, otherwise 0
+        :param priority: higher values are returned first. With None, an item that is in process keeps its current
+            priority, and any other item gets 0
         """
         if self.shutting_down:
             self._dropped += 1
@@ -95,7 +97,8 @@ class QueueModel:
         """See `WorkQueue.add_rate_limited`.
 
         :param item: the integer that stands for a key
-        :param priority: higher goes first; None means the item's priority if it is in process, otherwise 0
+        :param priority: higher values are returned first. With None, an item that is in process keeps its current
+            priority, and any other item gets 0
         """
         delay = 0.0
         if not self.shutting_down:
@@ -129,7 +132,7 @@ class QueueModel:
                 self._adds += 1
 
     def take(self, item: int) -> None:
-        """Hand out `item`, which must be ready. `next` returns the one that is next in order.
+        """Hand out `item`, which must be ready. Use `next` to find out which item is next in order.
 
         :param item: the integer that stands for a key
         :raises ValueError: the item is not ready
@@ -201,7 +204,7 @@ class QueueModel:
         return {item: entry for item, entry in self.queued.items() if entry.waits}
 
     def pending(self) -> dict[int, Queued]:
-        """Return the items in process that are ready again after `done`."""
+        """Return the items that were added again while in process, and that will become ready after `done`."""
         return {item: entry for item, entry in self.queued.items() if not entry.waits and item in self.running}
 
     @property
@@ -231,7 +234,7 @@ class QueueModel:
         return turn and item == self._oldest() != self._first()
 
     def priority(self, item: int) -> int | None:
-        """See `WorkQueue.priority`; None if the item is neither queued nor in process.
+        """See `WorkQueue.priority`. Returns None if the item is neither queued nor in process.
 
         :param item: the integer that stands for a key
         """

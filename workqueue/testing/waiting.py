@@ -43,7 +43,9 @@ class WatchedClock(FakeClock):
 
 
 class ThreadCall(Generic[T]):
-    """A `Call` on its own thread, for a queue that uses `clock`. The constructor returns when `fn` waits or has ended.
+    """A `Call` that runs on its own thread, for a queue that uses `clock`.
+
+    The constructor returns as soon as `fn` is waiting on the clock or has ended.
 
     The thread ends with the call. It is a daemon, so a call that never returns does not keep the process alive.
     """
@@ -75,7 +77,7 @@ class ThreadCall(Generic[T]):
 
 
 def wait_until_finished(calls: Sequence[Call[Any]], count: int, timeout: float) -> list[Call[Any]]:
-    """Wait up to `timeout` real seconds until `count` calls have finished, and return all that have."""
+    """Wait up to `timeout` real seconds until `count` calls have finished, and return all finished calls."""
     deadline = time.monotonic() + timeout
     while True:
         finished = [call for call in calls if call.finished(0)]
