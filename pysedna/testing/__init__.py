@@ -35,7 +35,8 @@ if TYPE_CHECKING:
     from pysedna.testing.cluster import LocalCluster, ProcessOptions
     from pysedna.testing.fake.client import Action, FakeClient
 else:
-    # These need an extra, and pytest loads this package in every project.
+    # These names are imported on first use. They need the extra "localcluster", which may not be installed, and pytest
+    # loads this package in every project.
     _ON_FIRST_USE = {
         "Action": "pysedna.testing.fake.client",
         "FakeClient": "pysedna.testing.fake.client",

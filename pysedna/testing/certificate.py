@@ -11,12 +11,12 @@ from informers.support import checked, trusted_path, write_private
 
 @checked
 def self_signed(directory: str | Path, *hosts: str) -> tuple[Path, Path]:
-    """Create a certificate that is valid for 30 days, and its key. Return both files.
+    """Create a self-signed certificate that is valid for 30 days, and return the paths of the certificate and its key.
 
-    Clients can trust the certificate itself.
+    There is no separate certificate authority: clients use the certificate itself as their CA certificate.
 
     :param directory: where to write ``tls.crt`` and ``tls.key``
-    :param hosts: the DNS names and IP addresses that it is valid for
+    :param hosts: the DNS names and IP addresses that the certificate is valid for
     :raises OSError: the program ``openssl`` is missing, or the files cannot be written
     """
     names = ",".join(f"{'IP' if _is_address(host) else 'DNS'}:{host}" for host in hosts)

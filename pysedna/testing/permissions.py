@@ -1,7 +1,8 @@
-"""Checks the requests of a manager against the permissions that follow from its declarations.
+"""Checks the requests of a manager against the RBAC permissions that follow from the manager's declarations.
 
-Requests are recorded and passed on, not refused. A refusal would be retried, or caught by the reconcile, and would hide
-the requests that come after it. This way a test fails once, with all the declarations that are missing.
+A request that lacks a permission is recorded and then sent anyway. If it were rejected, the error would be retried, or
+caught by the reconcile function, and the requests after it would never be seen. Because nothing is rejected, a test
+fails only once, and lists all the declarations that are missing.
 """
 
 from __future__ import annotations
@@ -22,15 +23,17 @@ from pysedna.controller.rbac.permission import RBAC_GROUP, Permission, allows, v
 from pysedna.controller.rbac.resources import Resources
 from pysedna.controller.rbac.roles import BINDINGS, ROLES, role_permit
 
-_FOR_ALL_USERS = ("SelfSubjectAccessReview", "SelfSubjectReview", "SelfSubjectRulesReview")  # system:basic-user
-# Binding a role needs either "bind" or all of its permissions. The rules of these roles vary between clusters.
+# Every authenticated user may create these kinds, through the ClusterRole system:basic-user.
+_FOR_ALL_USERS = ("SelfSubjectAccessReview", "SelfSubjectReview", "SelfSubjectRulesReview")
+# To bind a role, a user needs either the verb "bind" on the role or all permissions that the role grants. The rules of
+# the built-in roles vary between clusters, so the check requires "bind" for them.
 _BUILT_IN_ROLES = re.compile(
     "ClusterRole/(view|edit|admin|cluster-admin|system:.*)|Role/extension-apiserver-authentication-reader"
 )
 
 
 class Access(NamedTuple):
-    """What the API server asks its authorizer."""
+    """The attributes of a request that the API server passes to its authorizer."""
 
     kind: tuple[str, str]
     subresource: str
@@ -40,25 +43,31 @@ class Access(NamedTuple):
 
 
 class Grant(NamedTuple):
-    """What the API server checks to prevent privilege escalation: `verb` on the role, or else all of its `rules`."""
+    """The check with which the API server prevents privilege escalation when a role is written or bound.
+
+    The user needs either the permission `verb` ("escalate" or "bind") on the role, or all of the role's `rules`.
+    """
 
     verb: Permission
-    rules: tuple[Permission, ...] | None  # None if they are not known
+    rules: tuple[Permission, ...] | None  # None if the rules of the role are not known
 
 
 class AccessLog:
-    """The accesses of the clients that `observe` has returned, except through `Client.raw`. Thread-safe."""
+    """A record of the permissions needed by the requests of the clients that `observe` has returned.
+
+    Requests sent with `Client.raw` are not recorded. Thread-safe.
+    """
 
     def __init__(self) -> None:
-        self._causes: dict[Access, str] = {}  # with the first request that needed each
+        self._causes: dict[Access, str] = {}  # maps each access to a description of the first request that needed it
         self._grants: dict[Grant, str] = {}
 
     def observe(self, client: Client) -> Client:
-        """Return a client that sends its requests through `client`, and records them here."""
+        """Return a client that sends its requests through `client`, and records them in this log."""
         return client.wrap(lambda backend: cast(Backend, _ObservedBackend(backend, self)))
 
     def record(self, request: Request, accesses: Iterator[Access]) -> None:
-        """Note what `request` needs."""
+        """Record the accesses that `request` needs, and the privilege escalation check if the request has one."""
         target = request.key or request.namespace
         cause = f"{request.verb} {request.resource} {target}".rstrip()
         for access in accesses:
@@ -67,7 +76,10 @@ class AccessLog:
             self._grants.setdefault(grant, cause)
 
     def assert_permitted(self, manager: Manager) -> None:
-        """Raise AssertionError, with the declarations to add, unless the permissions of `manager` allow all of them."""
+        """Raise AssertionError unless the permissions of `manager` allow all recorded requests.
+
+        The message lists the declarations to add.
+        """
         __tracebackhide__ = True
         served = manager.client.resources()
         resources, granted = Resources(served), set(manager.permissions(served))
@@ -75,12 +87,12 @@ class AccessLog:
         for access, cause in self._causes.copy().items():
             names = [access.name] if access.name else []
             permit = Permit(access.kind, [access.verb], access.namespace, access.subresource, names)
-            if not all(allows(granted, wanted) for wanted in permit.permissions(resources, None)):
+            if not all(allows(granted, required) for required in permit.permissions(resources, None)):
                 keywords = _keywords(access, manager, namespaced=resources[access.kind].namespaced)
                 missing[access.kind, keywords].setdefault(access.verb, cause)
         lines = [_declaration(kind, keywords, causes) for (kind, keywords), causes in sorted(missing.items())]
-        refused = (_for_grant(*item) for item in self._grants.copy().items() if not _may_grant(granted, item[0]))
-        if lines := [*lines, *dict.fromkeys(refused)]:
+        forbidden = (_for_grant(*item) for item in self._grants.copy().items() if not _may_grant(granted, item[0]))
+        if lines := [*lines, *dict.fromkeys(forbidden)]:
             heading = "RBAC would forbid requests that the manager has sent. Add to its setup:"
             raise AssertionError("\n    ".join([heading, *lines]))
 
@@ -105,7 +117,7 @@ def _declaration(kind: tuple[str, str], keywords: str, causes: dict[str, str]) -
 
 
 class _ObservedBackend:
-    """A `Backend` that reports the requests of another one."""
+    """A `Backend` that passes requests on to another backend, and records them in an `AccessLog`."""
 
     def __init__(self, backend: Backend, log: AccessLog) -> None:
         self.observed = backend
@@ -126,7 +138,7 @@ class _ObservedBackend:
         return self.observed.watch(request, decoder, **limits)
 
     def exec(self, request: Request, command: Command, timeout: float | None) -> CommandResult:
-        # A WebSocket is opened with a GET, and since Kubernetes 1.35 is also authorized as a create.
+        # Exec opens a WebSocket with a GET request. Since Kubernetes 1.35, that request also needs the verb "create".
         self._log.record(request, _accesses(request, "get", "create"))
         return self.observed.exec(request, command, timeout)
 
@@ -141,17 +153,17 @@ def _accesses(request: Request, *verbs: str) -> Iterator[Access]:
         yield Access((request.info.api_version, request.info.kind), request.subresource, verb, request.namespace, name)
     if "create" in verbs and request.body and b"blockOwnerDeletion" in request.body:
         for owner in _metadata(request.body).get("ownerReferences") or ():
-            if owner.get("blockOwnerDeletion"):  # checked by OwnerReferencesPermissionEnforcement
+            if owner.get("blockOwnerDeletion"):  # checked by the admission plugin OwnerReferencesPermissionEnforcement
                 kind = (owner["apiVersion"], owner["kind"])
                 yield Access(kind, "finalizers", "update", request.namespace, owner["name"])
 
 
 def _grant(request: Request) -> Grant | None:
-    """Return the check for a request that writes a role, or binds a built-in one."""
+    """Return the privilege escalation check for a request that writes a role or binds a built-in role, else None."""
     kind, namespace = request.info.kind, request.namespace
     if request.info.group != RBAC_GROUP or not request.body or request.verb.startswith("delete"):
         return None
-    with suppress(TypeError, ValueError):  # a JSON patch, or an object that the server refuses as invalid
+    with suppress(TypeError, ValueError):  # the body is a JSON patch, or an object that the server rejects as invalid
         body = {**msgspec.json.decode(request.body), "apiVersion": request.info.api_version, "kind": kind}
         needed = tuple(role_permit(body, namespace).permissions(Resources(()), None))
         if kind in ROLES:
@@ -163,7 +175,7 @@ def _grant(request: Request) -> Grant | None:
 
 
 def _may_grant(granted: set[Permission], grant: Grant) -> bool:
-    holds_rules = grant.rules is not None and all(allows(granted, wanted) for wanted in grant.rules)
+    holds_rules = grant.rules is not None and all(allows(granted, required) for required in grant.rules)
     return holds_rules or allows(granted, grant.verb)
 
 
@@ -172,7 +184,11 @@ def _for_grant(grant: Grant, cause: str) -> str:
 
 
 def _may_have_created(apply: Request, response: bytes) -> bool:
-    """Whether the applied object has no other field manager. A `Backend` does not return the status code."""
+    """Return whether a server-side apply request may have created its object.
+
+    A `Backend` does not return the status code, which would show a creation. Instead, assume that the object may be
+    new if the response lists no field manager other than the request's.
+    """
     managers = {entry.get("manager") for entry in _metadata(response).get("managedFields") or ()}
     return not apply.subresource and managers <= {apply.query.get("fieldManager")}
 

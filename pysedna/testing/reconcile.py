@@ -1,4 +1,4 @@
-"""`reconcile_once`: one reconcile of an operator, with real caches but without its workers."""
+"""`reconcile_once`: runs a single reconcile of an operator, with real caches but without worker threads."""
 
 from __future__ import annotations
 
@@ -27,22 +27,23 @@ def reconcile_once(
     lifespans: Values | None = None,
     rbac: bool = True,
 ) -> Result | None:
-    """Reconcile one object as a newly started operator would, and return or raise what the reconcile does.
+    """Reconcile one object as a newly started operator would, and return the result of the reconcile.
 
-    Children, status and finalizer are written as in production. Nothing is retried, tasks do not run, and events are
-    not written.
+    An exception from the reconcile is raised to the caller. Children, status and finalizer are written as in
+    production. Nothing is retried, tasks do not run, and events are not written.
 
-    :param setup: adds the controller to a manager
-    :param client: such as a `FakeClient` that has the object
+    :param setup: a function that adds the controller to a manager
+    :param client: the client to use, such as a `FakeClient` that contains the object
     :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
-    :param name: that of the controller, if `setup` adds several
+    :param name: the name of the controller, if `setup` adds several controllers
     :param cascade: act as an operator that was running when the object was deleted, and has seen that the deletion
-        cascades. A newly started operator cannot know that, so it keeps the children outside the object's namespace
-    :param lifespans: stand-ins: the value for each lifespan that is not to run
+        cascades. A newly started operator cannot know the deletion policy, so it keeps the children outside the
+        object's namespace
+    :param lifespans: maps each lifespan that should not run to the value to use in its place
     :param rbac: check the requests against `pysedna.controller.Manager.permissions`
-    :raises AssertionError: a permission is missing; the message has the line to add
-    :raises ValueError: there is not exactly one such controller, or no object of its kind can have this key; or
-        `cascade` is set for a plain controller, or for an object that is not being deleted
+    :raises AssertionError: a permission is missing; the message shows the line to add to `setup`
+    :raises ValueError: `name` does not select exactly one controller, or no object of the controller's kind can have
+        this key, or `cascade` is set for a plain controller or for an object that is not being deleted
     """
     __tracebackhide__ = True
     log = AccessLog()
@@ -56,7 +57,8 @@ def reconcile_once(
     with manager.informers:
         manager.informers.start()
         (driver := Driver(found[0])).wait_for_caches(_SYNC_SECONDS)
-        found[0].cache.informer.lister.get(key)  # raises ScopeError, because such a key would pass for a deleted object
+        # Raise ScopeError for a key outside the cache's scope. The reconcile would mistake it for a deleted object.
+        found[0].cache.informer.lister.get(key)
         try:
             return driver.run_once(as_key(key), cascade=cascade)
         finally:

@@ -31,17 +31,19 @@ def assert_round_trips(
 ) -> None:
     """Check that objects are unchanged after a conversion to another version and back, as Kubernetes requires.
 
-    Each conversion is checked in both directions. Hypothesis generates objects that the schema and its rules allow,
-    including their status, from a fixed seed. Needs the extra ``localcluster``.
+    Each conversion is checked in both directions. Hypothesis generates the objects, including their status, from a
+    fixed seed. All of them are valid for the schema and its validation rules. This function needs the extra
+    ``localcluster``.
 
-    :param setup: calls `Manager.conversion`
-    :param strategies: for fields that allow less than their schema says, by class and path:
-        ``{CronJob: {".spec.schedule": st.sampled_from(["0 * * * *"])}}``. They generate JSON values. ``[]`` stands for
-        the items of a list or dict, as in ".spec.ports[].name"
+    :param setup: a function that declares the conversions with `Manager.conversion`
+    :param strategies: Hypothesis strategies for the fields that accept fewer values than their schema allows, by class
+        and path: ``{CronJob: {".spec.schedule": st.sampled_from(["0 * * * *"])}}``. The strategies must generate JSON
+        values. In a path, ``[]`` stands for the items of a list or dict, as in ".spec.ports[].name"
     :param max_examples: the number of objects per conversion and direction
-    :raises AssertionError: with the smallest object that fails, and the fields that changed or the exception
+    :raises AssertionError: an object does not survive the round trip. The message shows the smallest such object, and
+        either the fields that changed or the exception that the conversion raised
     :raises ValueError: `setup` declares no conversion, `strategies` has an unknown class or path, or no generated
-        object satisfies the rules
+        object satisfies the validation rules
     """
     __tracebackhide__ = True
     with needs_extra("localcluster", "assert_round_trips"):
@@ -118,7 +120,7 @@ class _RoundTrip:
         return False
 
     def _objects(self, overrides: Mapping[str, SearchStrategy[Any]]) -> SearchStrategy[Json]:
-        """Return a strategy for objects as the API server would store them: with defaults, and valid."""
+        """Return a strategy for valid objects that have their defaults, as the API server would store them."""
         from hypothesis import strategies as st
 
         from pysedna.testing.apiserver.registry.schema import StructuralSchema
@@ -153,7 +155,7 @@ def _version(api_version: str) -> str:
 
 
 def _show(obj: Json) -> str:
-    """Return an object as one line, without what all examples have in common."""
+    """Format an object as one line, leaving out the fields that are the same in all examples."""
     shown = {name: value for name, value in obj.items() if name not in ("apiVersion", "kind", "metadata")}
     if added := {name: value for name, value in obj["metadata"].items() if name not in _METADATA}:
         shown["metadata"] = added

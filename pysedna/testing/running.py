@@ -1,4 +1,4 @@
-"""`running_manager`: an operator with all its threads, for the duration of a test."""
+"""`running_manager`: runs an operator with all its threads for the duration of a test."""
 
 from __future__ import annotations
 
@@ -26,7 +26,9 @@ def running_manager(
     lifespans: Values | None = None,
     rbac: bool = True,
 ) -> Iterator[Manager]:
-    """Run a manager on another thread during a ``with`` block. Leaving the block stops it, and raises what ended it.
+    """Run a manager on another thread during a ``with`` block.
+
+    Leaving the block stops the manager. If the manager ended with an exception, that exception is raised then.
 
     >>> from pysedna.testing import FakeClient
     >>> def setup(manager):
@@ -35,13 +37,15 @@ def running_manager(
     ...     len(manager.controllers())
     1
 
-    :param setup: adds the controllers to the manager
-    :param client: a `FakeClient`, or the client of a cluster. What the test itself sends through it is not checked
-    :param namespaces: as for `pysedna.controller.Manager`
-    :param leader_election: as for `pysedna.controller.Manager`
-    :param lifespans: stand-ins: the value for each lifespan that is not to run
+    :param setup: a function that adds the controllers to the manager
+    :param client: a `FakeClient`, or the client of a cluster. Requests that the test itself sends through this client
+        are not checked against the manager's permissions
+    :param namespaces: passed to `pysedna.controller.Manager`
+    :param leader_election: passed to `pysedna.controller.Manager`
+    :param lifespans: maps each lifespan that should not run to the value to use in its place
     :param rbac: check the manager's requests against `pysedna.controller.Manager.permissions`
-    :raises AssertionError: at the end of the block, if a permission is missing; the message has the line to add
+    :raises AssertionError: at the end of the block, if a permission is missing; the message shows the line to add to
+        `setup`
     """
     __tracebackhide__ = True
     log, stop = AccessLog(), threading.Event()

@@ -1,7 +1,8 @@
 """Hypothesis strategies for the values that a structural schema allows.
 
-Such a schema has no references and no unions, so each type maps to one of Hypothesis's strategies. ``from_type`` would
-ignore the constraints of msgspec. CEL rules are not considered here.
+A structural schema has no references and no unions, so each of its types maps to one Hypothesis strategy. Hypothesis's
+``from_type`` is not used, because it would ignore the constraints declared with msgspec. CEL rules are not considered
+here.
 """
 
 from __future__ import annotations
@@ -21,9 +22,9 @@ from pysedna.testing.apiserver.registry.schema import INT_OR_STRING
 Overrides = Mapping[str, st.SearchStrategy[Any]]
 
 # Without these limits, a pod template exceeds the size that Hypothesis allows for an example.
-_DEEP = 3  # the depth at which the stricter limits begin
-_EXTRA_ITEMS, _DEEP_EXTRA_ITEMS = 6, 2  # of a list or dict, beyond its minimum
-_DEEP_FIELDS = 3  # optional fields of an object
+_DEEP = 3  # the nesting depth at which the stricter _DEEP_* limits begin to apply
+_EXTRA_ITEMS, _DEEP_EXTRA_ITEMS = 6, 2  # how many items a list or dict may have beyond its minimum size
+_DEEP_FIELDS = 3  # how many optional fields a deeply nested object may have
 _INT64 = 2**63
 _SEPARATORS = r" \xa0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000"
 _SCALAR = st.booleans() | st.integers(-_INT64, _INT64 - 1) | st.text()
@@ -31,7 +32,11 @@ _ANY = _SCALAR | st.lists(_SCALAR, max_size=2) | st.dictionaries(st.text(), _SCA
 
 
 def values(schema: Json, overrides: Overrides, path: str = "") -> st.SearchStrategy[Any]:
-    """Return a strategy for the part of a schema at `path`. `overrides` has strategies by path, as in `paths`."""
+    """Return a strategy for the values that `schema` allows.
+
+    :param overrides: strategies that replace the generated strategies, keyed by paths in the format of `paths`
+    :param path: the position of `schema` within the schema of the whole object
+    """
     if path in overrides:
         return overrides[path]
     strategy = st.deferred(lambda: _not_null(schema, overrides, path))
@@ -50,7 +55,8 @@ def _not_null(schema: Json, overrides: Overrides, path: str) -> st.SearchStrateg
         return st.sampled_from(schema["enum"])
     if schema.get(INT_OR_STRING):
         digits = st.nothing() if schema.keys() & {"pattern", "minLength", "maxLength"} else st.integers(0).map(str)
-        return _integers(schema) | _strings(schema) | digits  # "80" is easily confused with 80
+        # Include strings of digits, because a conversion can easily confuse "80" with 80.
+        return _integers(schema) | _strings(schema) | digits
     match schema.get("type"):
         case "object" if "properties" in schema:
             return _objects(schema, overrides, path)
@@ -99,7 +105,8 @@ def _strings(schema: Json) -> st.SearchStrategy[str]:
         return st.dates().map(str)
     if "pattern" not in schema:
         return st.text(min_size=least, max_size=most)
-    # In the API server's syntax, \d and \w are ASCII, and $ does not match before a final newline.
+    # Unlike in Python, \d and \w match only ASCII in the API server's regular expressions, and $ does not match before
+    # a final newline.
     pattern = schema["pattern"].replace(SEPARATORS, _SEPARATORS)
     matches = st.from_regex(re.compile(pattern, re.ASCII)).map(lambda text: text.removesuffix("\n"))
     return matches.filter(lambda text: least <= len(text) <= (math.inf if most is None else most))

@@ -50,24 +50,29 @@ def local_webhooks(
 ) -> Iterator[None]:
     """Serve the webhooks of a manager, and make a `LocalCluster` or `ControlPlane` call them within the block.
 
-    The manager does not have to run: its lifespans are opened here. The server listens on loopback with a new
-    certificate, which needs ``openssl``. The configurations are named after the manager, and limited to its namespaces.
+    The manager does not have to be running, because this function opens the manager's lifespans itself. The webhook
+    server listens on a loopback address with a new certificate, which is created with ``openssl``. The webhook
+    configurations are named after the manager, and apply only to the manager's namespaces.
 
-    :param manager: its webhooks must all have been declared, and their CRDs installed or among `crds`
-    :param crds: installed first, and left in place. Those with conversions need a real control plane, and can convert
-        only within the block. Without `crds`, conversions are not used
-    :param client: may write webhook configurations and Leases; by default that of the manager
-    :param keep: leave the configurations in place afterwards, so that writes fail until the next call replaces them
-    :param lifespans: stand-ins: the value for each lifespan that is not to run
-    :raises ApiError: a configuration or a CRD is refused
-    :raises ServerStartError: the API server has not called the server within a minute
-    :raises ValueError: the client is a `FakeClient` or that of a remote cluster, or the conversions do not match the
-        versions of `crds`
+    :param manager: a manager whose webhooks have all been declared. The CRDs that the webhooks refer to must be
+        installed already, or be among `crds`
+    :param crds: CRDs to install first. They stay installed after the block. CRDs with conversions need a real control
+        plane, and their objects can be converted only within the block. Without `crds`, conversions are not used
+    :param client: a client that may write webhook configurations and Leases; by default the manager's client
+    :param keep: leave the webhook configurations in place after the block. The writes that they match then fail until
+        the next call of this function replaces the configurations
+    :param lifespans: maps each lifespan that should not run to the value to use in its place
+    :raises ApiError: a webhook configuration or a CRD is rejected
+    :raises ServerStartError: the API server has not called the webhook server within a minute
+    :raises ValueError: the client is a `FakeClient` or connects to a remote cluster, or the conversions do not match
+        the versions of `crds`
     """
-    from pysedna.admission import Certificate  # needs an extra, and pytest loads this package in every project
+    # Imported here, because pysedna.admission needs an extra, and pytest loads this package in every project.
+    from pysedna.admission import Certificate
     from pysedna.admission.serve import server_for
 
-    client = unobserved(client or manager.client)  # in a cluster, the manager does not send these requests
+    # In production, the manager does not send the requests below, so exclude them from the check of its permissions.
+    client = unobserved(client or manager.client)
     if not is_loopback(urlsplit(client.server).hostname or ""):
         raise ValueError(
             f"only a LocalCluster or ControlPlane on loopback can call these webhooks, not {client.server}"
@@ -107,8 +112,9 @@ def local_webhooks(
 class _Probe:
     """Replaces webhook configurations, and waits until they are in effect.
 
-    An API server reads them from a cache, and does not report when it has done so. Therefore each gets one more
-    webhook, which matches only a dry run that this class sends.
+    An API server reads webhook configurations from a cache, and does not report when a change has reached that cache.
+    Therefore each configuration gets an additional probe webhook, which matches only a dry-run request that this class
+    sends. Once the API server calls the probe webhook, the configuration is in effect.
     """
 
     def __init__(self, client: Client, name: str) -> None:

@@ -1,6 +1,12 @@
-"""The rules of the Kubernetes API server, without sockets. The embedded cluster and `FakeClient` are built on them.
+"""The logic of the Kubernetes API server, without networking. The embedded cluster and `FakeClient` are built on it.
 
-From the top: `endpoints` (paths and options), `registry` (kinds, writes and admission), `builtin` (the built-in kinds),
-`store` (versions and watches) and `apply` (who owns a field). `garbage` and `workloads` stand in for the controllers
-of Kubernetes.
+The layers, from top to bottom:
+
+- `endpoints` parses the paths and options of requests.
+- `registry` implements kinds, writes and admission.
+- `builtin` describes the built-in kinds.
+- `store` keeps the versions of objects and serves watches.
+- `apply` determines which field manager owns a field.
+
+`garbage` and `workloads` stand in for the controllers of Kubernetes.
 """

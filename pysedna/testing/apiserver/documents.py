@@ -1,6 +1,7 @@
 """Reads untrusted JSON into plain data that a store can process and serve.
 
-msgspec accepts integers of any size, and nesting as deep as the stack allows, which depends on the Python version.
+msgspec accepts integers of any size, and nesting as deep as the stack allows, which depends on the Python version. This
+module therefore enforces its own limits on both.
 """
 
 import math
@@ -9,9 +10,12 @@ from typing import Any
 import msgspec
 
 MAX_DEPTH = 200
-"""Levels of objects and arrays. The code that merges and validates objects is recursive."""
+"""The maximum nesting of objects and arrays. A limit is needed because merging and validation are recursive."""
 _MANAGED_FIELDS_DEPTH = 5
-"""`metadata.managedFields` repeats the structure of an object this many levels further down."""
+"""The extra nesting levels that are allowed in `metadata`.
+
+`metadata.managedFields` repeats the structure of the whole object, starting this many levels further down.
+"""
 _DIGITS_TO_ZERO = bytes.maketrans(b"123456789", b"000000000")
 _TOO_DEEP = f"exceeded max depth of {MAX_DEPTH}"
 
@@ -21,14 +25,17 @@ def read(text: bytes | memoryview | str) -> Any:
     try:
         document = msgspec.json.decode(text)
         return document if isinstance(text, bytes) and _within_limits(text) else normalize(document)
-    except msgspec.DecodeError as error:  # not a ValueError in every supported version
+    except msgspec.DecodeError as error:  # in some supported versions of msgspec, this is not a ValueError
         raise ValueError(str(error)) from error
     except RecursionError:
         raise ValueError(_TOO_DEEP) from None
 
 
 def _within_limits(text: bytes) -> bool:
-    """Whether the JSON has too few brackets and digits to exceed a limit. Much faster than visiting its values."""
+    """Return whether the JSON text has too few brackets and consecutive digits to exceed a limit.
+
+    This check is much faster than visiting all decoded values.
+    """
     return text.count(b"{") + text.count(b"[") < MAX_DEPTH and b"0" * 19 not in text.translate(_DIGITS_TO_ZERO)
 
 

@@ -1,7 +1,7 @@
 """The REST endpoints: find the resource that a path names, read the options of a request, and call the registry.
 
-The counterpart of k8s.io/apiserver/pkg/endpoints. The embedded cluster passes on what it receives over HTTP, and
-`FakeClient` what it would have sent.
+This module is the counterpart of k8s.io/apiserver/pkg/endpoints. The embedded cluster calls it with the requests
+that it receives over HTTP. `FakeClient` calls it directly, with the requests that a real client would have sent.
 """
 
 from collections.abc import Mapping
@@ -31,7 +31,7 @@ _POD_ACCESS = ("attach", "eviction", "exec", "log", "portforward")
 
 @dataclass(frozen=True, slots=True)
 class Target:
-    """The object or, without a name, the collection that a path names. An empty namespace means all namespaces."""
+    """The object that a path names, or the collection if `name` is empty. An empty namespace means all namespaces."""
 
     kind: Kind
     namespace: str = ""
@@ -45,7 +45,7 @@ class Target:
 
 @dataclass(frozen=True, slots=True)
 class ApiRequest:
-    """What the API reads of an HTTP request."""
+    """The parts of an HTTP request that the API server uses."""
 
     method: str
     target: Target
@@ -64,11 +64,14 @@ class ApiRequest:
         return _flag(self.query, "allowWatchBookmarks")
 
     def timeout(self) -> int | None:
-        """Return the seconds after which a watch ends. Raises 400."""
+        """Return the seconds after which a watch ends. Raises a 400 error if timeoutSeconds is not a number."""
         return _number(self.query, "timeoutSeconds")
 
     def view(self) -> View:
-        """Return what renders the response. Raises 400 and 406."""
+        """Return the `View` that renders the response.
+
+        Raises a 400 error for an invalid includeObject, and a 406 error for an unsupported Accept header.
+        """
         return View(self.target.kind, negotiate(self.accept), self.query.get("includeObject", "Metadata"))
 
 
@@ -82,7 +85,7 @@ class ApiResponse(NamedTuple):
 class Endpoints:
     """Handles the requests for the resources of one registry. Not thread-safe.
 
-    :param call_webhook: see `Writes`. With None, `handle` never suspends.
+    :param call_webhook: passed to `Writes`. If it is None, no webhooks are called, and `handle` never suspends.
     """
 
     def __init__(self, registry: Registry, call_webhook: Call | None) -> None:
@@ -90,9 +93,12 @@ class Endpoints:
         self._writes = Writes(registry, call_webhook)
 
     async def handle(self, request: ApiRequest, warnings: list[str]) -> ApiResponse:
-        """Handle any request but a watch, and add warnings for the client to `warnings`. Raises `ApiError`."""
+        """Handle a request that is not a watch, and append any warnings for the client to `warnings`.
+
+        Raises `ApiError` if the request fails.
+        """
         target, method = request.target, request.method
-        request.timeout()  # must be a number in any request
+        request.timeout()  # timeoutSeconds must be a number in every request, although only watches use it
         if target.subresource in _POD_ACCESS and target.kind.resource.kind == "Pod":
             raise ApiError(f"pods/{target.subresource}: {UNSUPPORTED}", status=501, reason="NotImplemented")
         if target.subresource and target.subresource not in target.kind.subresources:
@@ -115,7 +121,7 @@ class Endpoints:
         raise _not_allowed()
 
     def watch(self, request: ApiRequest) -> Watch:
-        """Open a watch, which the caller polls. Raises `ApiError`."""
+        """Open a watch, which the caller must poll for events. Raises `ApiError` if the request is invalid."""
         query = request.query
         return self._registry.store.watch(
             request.target.kind.resource,
@@ -223,7 +229,7 @@ class Endpoints:
     # Paths
 
     def target(self, path: str) -> Target:
-        """Parse a path. Raises 404 if it names nothing that is served."""
+        """Return the object or collection that a URL path names. Raises a 404 error if the path is not served."""
         prefix, *rest = path.strip("/").split("/")
         group, namespace = rest.pop(0) if rest and prefix == "apis" else "", ""
         if len(rest) < 2 or not all(rest):
@@ -264,7 +270,10 @@ def _check_size(body: bytes) -> None:
 
 
 def _decode(request: ApiRequest, kind: str) -> Json:
-    """Decode the object in a request body, in JSON or protobuf. Raises 400 and 415."""
+    """Decode the object in a request body, which is JSON or protobuf.
+
+    Raises a 400 error for a malformed body, and a 415 error for any other media type.
+    """
     if request.content_type == protobuf.MEDIA_TYPE:
         try:
             return protobuf.decode(request.body)
@@ -307,7 +316,7 @@ def _write_options(request: ApiRequest, warnings: list[str]) -> WriteOptions:
 
 
 def _user_agent(request: ApiRequest) -> str:
-    """Return the name of the client's program, which owns what it writes without a field manager."""
+    """Return the program name in the User-Agent header, which is the field manager if the request names none."""
     name = request.user_agent.partition("/")[0]
     return "".join(filter(str.isprintable, name))[:_MAX_MANAGER] or "unknown"
 
@@ -331,7 +340,7 @@ def _number(query: Mapping[str, str], name: str) -> int | None:
 
 
 def _read_json(body: bytes, kind: str) -> Json:
-    """Parse a request body that must be a JSON object. Raises 400."""
+    """Parse a request body that must be a JSON object. Raises a 400 error for any other body."""
     try:
         decoded = documents.read(body)
     except ValueError as error:
@@ -342,13 +351,16 @@ def _read_json(body: bytes, kind: str) -> Json:
     return decoded
 
 
-def select_container(pod: Json, wanted: str) -> str:
-    """Return the container that a request for logs or exec means. Raises BadRequestError."""
+def select_container(pod: Json, requested: str) -> str:
+    """Return the name of the container that a logs or exec request refers to.
+
+    Raises BadRequestError if the pod has no such container, or if it has several containers and none is specified.
+    """
     spec, name = pod["spec"], pod["metadata"]["name"]
     names = [entry["name"] for entry in (*spec["containers"], *(spec.get("initContainers") or ()))]
-    if not wanted and len(spec["containers"]) > 1:
+    if not requested and len(spec["containers"]) > 1:
         choices = " ".join(names)
         raise BadRequestError(f"a container name must be specified for pod {name}, choose one of: [{choices}]")
-    if wanted and wanted not in names:
-        raise BadRequestError(f"container {wanted} is not valid for pod {name}, choose one of: [{' '.join(names)}]")
-    return wanted or str(names[0])
+    if requested and requested not in names:
+        raise BadRequestError(f"container {requested} is not valid for pod {name}, choose one of: [{' '.join(names)}]")
+    return requested or str(names[0])

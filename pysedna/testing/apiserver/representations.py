@@ -1,6 +1,7 @@
 """Response formats: whole objects, their metadata, or tables, as requested by the Accept header.
 
-Objects and their metadata are serialised once for all clients. Tables contain ages, so each response gets its own.
+Objects and their metadata are serialised once, and the bytes are reused for all clients. Tables contain ages, which
+change over time, so a table is rendered anew for each response.
 """
 
 from dataclasses import dataclass
@@ -18,23 +19,23 @@ _AS: dict[str, Form] = {"Table": "table", "PartialObjectMetadata": "metadata", "
 
 
 def negotiate(accept: str) -> Form:
-    """The first supported form in an Accept header. Raises 406 if there is none."""
+    """Return the first supported response format in an Accept header. Raises a 406 error if there is none."""
     for choice in (accept or "*/*").split(","):
         media, *parameters = (part.strip() for part in choice.split(";"))
         options = dict(part.split("=", 1) for part in parameters if "=" in part)
         if media not in ("*/*", "application/*", "application/json"):
             continue
-        wanted = options.get("as")
-        if wanted is None:
+        requested = options.get("as")
+        if requested is None:
             return "object"
-        if wanted in _AS and options.get("v") == "v1" and options.get("g") == "meta.k8s.io":
-            return _AS[wanted]
+        if requested in _AS and options.get("v") == "v1" and options.get("g") == "meta.k8s.io":
+            return _AS[requested]
     raise NotAcceptableError("406: Not Acceptable\n\nAvailable representations: application/json", details={})
 
 
 @dataclass(frozen=True, slots=True)
 class View:
-    """Renders objects of one kind in one form."""
+    """Renders objects of one kind in one response format."""
 
     kind: Kind
     form: Form = "object"
@@ -46,13 +47,13 @@ class View:
             raise BadRequestError(f"Unable to convert to Table as requested: {text}")
 
     def encode_object(self, stored: Stored) -> bytes:
-        """The response body for one object."""
+        """Return the response body for one object."""
         if self.form == "table":
             return self._table([stored], {"resourceVersion": str(stored.version)})
         return self._render(stored)
 
     def encode_list(self, listing: Listing) -> bytes:
-        """The response body for a list."""
+        """Return the response body for a list."""
         metadata: Json = {"resourceVersion": str(listing.version)}
         if listing.continue_:
             metadata["continue"] = listing.continue_
@@ -67,7 +68,7 @@ class View:
         return head[:-1] + b',"items":[' + b",".join(map(self._item, listing.items)) + b"]}"
 
     def line(self, type: str, stored: Stored, *, first: bool) -> bytes:
-        """A line of a watch response. Only the first line of tables contains the columns."""
+        """Return one line of a watch response. In the table format, only the first line has the column definitions."""
         if self.form == "table":
             shown = [] if type == "BOOKMARK" else [stored]
             body = self._table(shown, {"resourceVersion": str(stored.version)}, with_headings=first)
@@ -76,11 +77,12 @@ class View:
         return b'{"type":"' + type.encode() + b'","object":' + body + b"}\n"
 
     def _item(self, stored: Stored) -> bytes:
-        """An item of a list. Items of built-in kinds have no apiVersion and kind, as in Kubernetes."""
+        """Encode one item of a list. As in Kubernetes, items of built-in kinds have no apiVersion and kind."""
         if self.form == "metadata" or self.kind.custom is not None:
             return self._render(stored)
         resource = self.kind.resource
-        known = f'{{"apiVersion":"{resource.api_version}","kind":"{resource.kind}",'.encode()  # always first
+        # The store always puts these two fields first, so they can be cut off without encoding the object again.
+        known = f'{{"apiVersion":"{resource.api_version}","kind":"{resource.kind}",'.encode()
         return b"{" + stored.raw.removeprefix(known) if stored.raw.startswith(known) else stored.raw
 
     def _render(self, stored: Stored) -> bytes:
@@ -99,5 +101,5 @@ class View:
 
 
 def error_line(status: Json) -> bytes:
-    """The ERROR event with which a watch ends."""
+    """Return the line with the ERROR event that ends a watch."""
     return msgspec.json.encode({"type": "ERROR", "object": status}) + b"\n"

@@ -1,11 +1,13 @@
-"""A small model of what a cluster does with workloads. Pure, except for `send`.
+"""A small model of how a cluster runs workloads. All functions except `send` are pure.
 
-`step` returns the next requests of the controller of one workload; the embedded cluster runs it beside its own nodes.
-`moves` adds a scheduler and a kubelet with one node, for `assert_converges`. Both do one step at a time, so that an
-operator sees the states in between.
+A "move" is one request that a controller, the scheduler or a kubelet would send. `step` yields the next moves of the
+controller of one workload. The embedded cluster calls `step`, and simulates its nodes separately. `moves` also models a
+scheduler and the kubelet of a single node, for `assert_converges`. Both functions advance only one step at a time, so
+that an operator sees the intermediate states.
 
-A Deployment owns its pods directly and replaces them all once the first new one is ready, and a Job does not retry. A
-StatefulSet follows the order of the real controller, since operators depend on it.
+The model is simplified. A Deployment owns its pods directly, and replaces all of them once the first new pod is ready.
+A Job does not retry failed pods. A StatefulSet, however, creates and deletes its pods in the same order as the real
+controller, because operators depend on that order.
 """
 
 from __future__ import annotations
@@ -19,7 +21,11 @@ from typing import Literal, NamedTuple
 from informers import Client, Json, LabelSelector, ObjectKey
 
 BROKEN = "cannot-start"
-"""With this text in a container, a pod fails. In a node selector or an affinity, it is not scheduled."""
+"""A marker text that breaks a pod.
+
+If the text appears in a container, the pod fails. If it appears in the pod's node selector or affinity, the pod is not
+scheduled.
+"""
 NODE = "node"
 _REVISION, _TEMPLATE_HASH = "controller-revision-hash", "pod-template-hash"
 _CLAIM = "PersistentVolumeClaim"
@@ -29,7 +35,7 @@ _SOURCES = {
 
 
 class Move(NamedTuple):
-    """A request. `fields` are the new status, or a merge patch."""
+    """One request. `fields` is the new status for the verb "report", and a merge patch for the verb "patch"."""
 
     verb: Literal["create", "patch", "bind", "report", "delete", "remove"]
     obj: Json
@@ -37,7 +43,10 @@ class Move(NamedTuple):
 
 
 def send(client: Client, move: Move) -> None:
-    """Send the request of a move. Raises ApiError, also if another object has taken the name."""
+    """Send the request that a move describes.
+
+    Raises ApiError if the request fails, for example because another object now has the name of the move's object.
+    """
     verb, obj, fields = move
     metadata, resource = obj["metadata"], client.resource(obj["apiVersion"], obj["kind"])
     key = ObjectKey(metadata.get("namespace", ""), metadata.get("name", ""))
@@ -63,12 +72,13 @@ def step(
     nodes: Sequence[str],
     is_stuck: Callable[[Json], bool] = lambda _: False,
 ) -> Iterator[Move]:
-    """Yield what the controller of a workload or claim does next.
+    """Yield the next moves of the controller of a workload or a PersistentVolumeClaim.
 
-    :param objects: at least its pods and claims, the oldest first
-    :param now: a timestamp
+    :param objects: objects that include all pods and claims of `obj`, the oldest first
+    :param now: the current time, as an RFC 3339 timestamp
     :param nodes: the nodes on which a DaemonSet runs
-    :param is_stuck: whether a pod will never be ready. Its Deployment then exceeds the progress deadline at once.
+    :param is_stuck: a function that returns whether a pod will never be ready. The Deployment of such a pod exceeds its
+        progress deadline immediately.
     """
     match obj["apiVersion"], obj["kind"]:
         case "v1", "PersistentVolumeClaim":
@@ -85,7 +95,10 @@ def step(
 
 
 def moves(objects: Sequence[Json], now: str) -> Iterator[Move]:
-    """Yield what happens next in a cluster with one node. `now` is a timestamp."""
+    """Yield the next moves of all controllers, the scheduler and the kubelet in a cluster with one node.
+
+    `now` is the current time, as an RFC 3339 timestamp.
+    """
     for obj in objects:
         if _is_deleted(obj):
             continue
@@ -96,22 +109,22 @@ def moves(objects: Sequence[Json], now: str) -> Iterator[Move]:
 
 
 def terminations(objects: Sequence[Json]) -> Iterator[Move]:
-    """Yield the end of the pods that are terminating."""
+    """Yield the moves that remove the terminating pods, as a kubelet does once their containers have stopped."""
     return (Move("remove", obj) for obj in objects if obj["metadata"].get("deletionGracePeriodSeconds"))
 
 
 def is_broken(pod: Json) -> bool:
-    """Whether the pod cannot start."""
+    """Return whether the pod cannot start, because its spec contains the `BROKEN` marker."""
     return is_unschedulable(pod) or BROKEN in json.dumps([*map(pod["spec"].get, ("initContainers", "containers"))])
 
 
 def is_unschedulable(pod: Json) -> bool:
-    """Whether no node fits the pod."""
+    """Return whether no node fits the pod, because its node selector or affinity contains the `BROKEN` marker."""
     return BROKEN in json.dumps([*map(pod["spec"].get, ("nodeSelector", "affinity"))])
 
 
 def has_finished(obj: Json) -> bool:
-    """Whether this is a Job or a pod that has succeeded or failed."""
+    """Return whether the object is a Job or a pod that has succeeded or failed."""
     if obj["kind"] == "Job":
         return _has_condition(obj, "Complete") or _has_condition(obj, "Failed")
     return obj["kind"] == "Pod" and _phase(obj) in ("Succeeded", "Failed")
@@ -131,7 +144,10 @@ def sources(value: object) -> Iterator[tuple[str, str]]:
 
 
 def blocking_pods(objects: Sequence[Json]) -> Iterator[Json]:
-    """Yield the outdated pods that a StatefulSet would replace if they were ready (kubernetes/kubernetes#67250)."""
+    """Yield the broken, outdated pods that block the rolling update of a StatefulSet.
+
+    The StatefulSet would replace these pods only after they became ready (kubernetes/kubernetes#67250).
+    """
     for obj in objects:
         if (obj["apiVersion"], obj["kind"]) == ("apps/v1", "StatefulSet") and _is_ordered(obj) and _rolls(obj):
             yield from (pod for pod in _pods_of(obj, objects) if is_broken(pod) and not _is_updated(pod, obj))
@@ -141,7 +157,7 @@ def blocking_pods(objects: Sequence[Json]) -> Iterator[Json]:
 
 
 def _scheduled(move: Move) -> Move:
-    """Give a new pod its node at once, which saves a request per pod."""
+    """Set the node in a move that creates a pod, which saves a separate binding request for each pod."""
     if (move.verb, move.obj["kind"]) != ("create", "Pod") or is_unschedulable(move.obj):
         return move
     return Move("create", move.obj | {"spec": {"nodeName": NODE} | move.obj["spec"]})
@@ -180,7 +196,8 @@ def _pod_status(pod: Json, phase: str, state: Json, *, ready: bool) -> Move:
     containers = [
         {"name": each["name"], "image": each.get("image", ""), **common} for each in pod["spec"]["containers"]
     ]
-    conditions = [each for each in pod.get("status", {}).get("conditions", ()) if "/" in each["type"]]  # of gates
+    # Keep the conditions of readiness gates, whose types contain a slash.
+    conditions = [each for each in pod.get("status", {}).get("conditions", ()) if "/" in each["type"]]
     conditions += [{"type": "PodScheduled", "status": "True"}, {"type": "Ready", "status": str(ready)}]
     name = pod["metadata"].get("generateName") or pod["metadata"]["name"]
     address = "10.{}.{}.{}".format(*zlib.crc32(name.encode()).to_bytes(4))
@@ -190,7 +207,9 @@ def _pod_status(pod: Json, phase: str, state: Json, *, ready: bool) -> Move:
 
 def _new_pod(owner: Json, labels: Json, name: str = "", **spec: object) -> Move:
     template, parent = owner["spec"]["template"], owner["metadata"]
-    infix = "job-" * (owner["kind"] == "Job")  # pods are compared by prefix, and a Deployment may have the same name
+    # Pods with generated names are compared by their name prefix. A Job and a Deployment may have the same name, so the
+    # pods of a Job get a different prefix.
+    infix = "job-" * (owner["kind"] == "Job")
     metadata = {
         **({"name": name} if name else {"generateName": f"{parent['name']}-{infix}"}),
         "namespace": parent["namespace"],
@@ -230,7 +249,8 @@ def _daemon_set(obj: Json, pods: Sequence[Json], nodes: Sequence[str]) -> Iterat
     on_node: dict[str, list[Json]] = {node: [] for node in nodes}
     for pod in pods:
         on_node.setdefault(pod["spec"].get("nodeName", ""), []).append(pod)
-    # As in Kubernetes, the oldest pod of a node counts. So a node is not up to date until its old pod is deleted.
+    # As in Kubernetes, the status counts only the oldest pod on each node. A node therefore does not count as updated
+    # until its old pod is deleted.
     oldest = [pod for node in nodes for pod in islice(filter(_is_active, on_node[node]), 1)]
     ready = sum(map(_is_ready, oldest))
     yield from _report(
@@ -247,7 +267,7 @@ def _daemon_set(obj: Json, pods: Sequence[Json], nodes: Sequence[str]) -> Iterat
 
 
 def _by_revision(obj: Json, pods: Sequence[Json]) -> tuple[list[Json], list[Json]]:
-    """Return the active pods of the current template, the ready ones first, and all pods of other templates."""
+    """Return two lists: the active pods of the current template (ready pods first), and all pods of other templates."""
     revision, new, old = _revision(obj), list[Json](), list[Json]()
     for pod in pods:
         if pod["metadata"].get("labels", {}).get(_TEMPLATE_HASH) != revision:
@@ -258,12 +278,15 @@ def _by_revision(obj: Json, pods: Sequence[Json]) -> tuple[list[Json], list[Json
 
 
 def _replace(obj: Json, new: Sequence[Json], old: Sequence[Json], count: int, **spec: object) -> Iterator[Move]:
-    """Get to `count` new pods. Old pods that are ready stay until these are, unless the strategy is Recreate."""
+    """Yield the moves that replace the old pods with `count` new pods.
+
+    Old pods that are ready are kept until all new pods are ready, unless the strategy is Recreate.
+    """
     recreates = obj["spec"].get("strategy", {}).get("type") == "Recreate"
     ready = sum(map(_is_ready, new))
     if not (recreates and old):
-        wanted = min(count, 1) if any(map(_is_ready, old)) and not ready else count
-        yield from (_new_pod(obj, {_TEMPLATE_HASH: _revision(obj)}, "", **spec) for _ in range(wanted - len(new)))
+        desired = min(count, 1) if any(map(_is_ready, old)) and not ready else count
+        yield from (_new_pod(obj, {_TEMPLATE_HASH: _revision(obj)}, "", **spec) for _ in range(desired - len(new)))
     outdated = [pod for pod in old if recreates or ready >= count or not _is_ready(pod)]
     yield from (Move("delete", pod) for pod in (*new[count:], *outdated) if not _is_deleted(pod))
 
@@ -275,7 +298,7 @@ def _job(job: Json, pods: Sequence[Json], now: str) -> Iterator[Move]:
         yield from _report(job, conditions=[{"type": "Suspended", "status": "True", "reason": "JobSuspended"}])
         yield from (Move("delete", pod) for pod in pods if _is_active(pod))
         return
-    # A pod that fails because it is deleted does not count: a Job without retries would fail with it.
+    # Ignore a pod that fails because it is being deleted. This Job does not retry, so that pod would fail the Job.
     phases = [_phase(pod) for pod in pods if not (_is_deleted(pod) and _phase(pod) == "Failed")]
     parallelism = job["spec"].get("parallelism", 1)
     count = job["spec"].get("completions", max(parallelism, 1))
@@ -332,7 +355,7 @@ def _stateful_status(obj: Json, pods: Sequence[Json]) -> Iterator[Move]:
 
 
 def _scale_and_roll(obj: Json, pods: dict[int, Json], claims: dict[str, Json]) -> Iterator[Move]:
-    """Create the missing pods upwards, then delete the surplus and the outdated ones downwards."""
+    """Create the missing pods in ascending ordinal order, then delete surplus and outdated pods in descending order."""
     count, ordered = obj["spec"]["replicas"], _is_ordered(obj)
     for number in range(count):
         if number not in pods:
@@ -390,7 +413,10 @@ def _rolls(obj: Json) -> bool:
 
 
 def same_status(status: object, other: object) -> bool:
-    """Whether two statuses differ only in what the server adds or drops, such as zeros and null timestamps."""
+    """Return whether two statuses are equal apart from empty values, which the server may add or drop.
+
+    Examples of such values are zeros and null timestamps.
+    """
     return _without_empty(status) == _without_empty(other)
 
 

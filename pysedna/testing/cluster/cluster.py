@@ -1,4 +1,4 @@
-"""`LocalCluster`: starts a control plane, embedded or real, and its nodes, with a client and a kubeconfig for it."""
+"""`LocalCluster`, which starts an embedded or real control plane with nodes, and provides a client and a kubeconfig."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 
 
 class LocalCluster:
-    """An API server in this process, with controllers and nodes. A context manager.
+    """A local Kubernetes cluster with an API server, controllers and nodes. Use it as a context manager.
 
     A cluster cannot be started again after `stop`.
 
@@ -42,17 +42,19 @@ class LocalCluster:
     ...     cluster.client.resource("v1", "Namespace").get("default")["status"]["phase"]
     'Active'
 
-    :param control_plane: with ``"real"``, the same nodes join a real etcd, kube-apiserver and kube-controller-manager
-        (see `pysedna.testing.ControlPlane`). The options of the embedded API server are then refused: `host`, `port`,
-        `state` and `stall`.
-    :param host: the address to listen on. Everyone who can connect to it has full access.
-    :param port: the TCP port; 0 takes a free one.
-    :param state: an SQLite file that keeps all objects across restarts. By default they are only in memory.
-    :param controllers: without them there is only the API: no nodes, no garbage collection, and pods stay Pending.
+    :param control_plane: with ``"embedded"``, the API server runs in this process. With ``"real"``, the same nodes join
+        a real etcd, kube-apiserver and kube-controller-manager (see `pysedna.testing.ControlPlane`). The options
+        `host`, `port`, `state` and `stall` only apply to the embedded API server, and are rejected with ``"real"``.
+    :param host: the address to listen on. Everyone who can connect to this address has full access.
+    :param port: the TCP port, or 0 to pick a free port.
+    :param state: an SQLite file that keeps all objects across restarts. By default, objects are only kept in memory.
+    :param controllers: whether to run controllers. If False, only the API is served: there are no nodes and no garbage
+        collection, and pods stay Pending.
     :param nodes: the names of the nodes.
     :param node_options: how nodes simulate their pods.
-    :param processes: the names of the nodes that run pods as processes of this machine instead, or True for all nodes.
-    :param process_options: how these nodes run their pods.
+    :param processes: the names of the nodes that run their pods as processes on this machine instead of simulating
+        them, or True for all nodes.
+    :param process_options: how the nodes in `processes` run their pods.
     :param stall: seconds after which a client that does not read its watch is disconnected.
     :raises ValueError: if the name of a node is invalid, repeated or unknown, or options contradict each other.
     """
@@ -99,13 +101,13 @@ class LocalCluster:
         self._kubeconfig: Path | None = None
         self._controllers: threading.Thread | None = None
         self._stop_controllers = threading.Event()
-        self._pid: int | None = None  # of the process that started it
+        self._pid: int | None = None  # the ID of the process that started the cluster
 
     def start(self) -> None:
         """Start the cluster, and block until the API server listens.
 
         :raises StartError: if the address cannot be used, or the system is Windows.
-        :raises StateFileError: if the state file is damaged, in use or not private.
+        :raises StateFileError: if the state file is damaged or in use, or another user could have written to it.
         :raises DirectoryError: if the directory of the process nodes cannot be used.
         :raises pysedna.testing.ControlPlaneError: if the real control plane is not installed or does not start.
         """
@@ -173,8 +175,9 @@ class LocalCluster:
     def stop(self, timeout: float | None = None) -> bool:
         """Stop the cluster and remove the kubeconfig.
 
-        :param timeout: seconds to wait for the controllers, and again for the server; None waits without a limit.
-        :return: False if a thread is still running.
+        :param timeout: the number of seconds to wait for the controllers to stop, and then again for the server to
+            stop. None waits indefinitely.
+        :return: True if everything has stopped, or False if a thread is still running.
         """
         if self._pid != os.getpid():  # a forked child must not stop the cluster of its parent
             return True
@@ -203,7 +206,7 @@ class LocalCluster:
 
     @property
     def address(self) -> str:
-        """`http://127.0.0.1:PORT`, or `https://...` with the real control plane."""
+        """The API server's URL: `http://127.0.0.1:PORT`, or `https://...` with the real control plane."""
         return self._running().address
 
     @property
@@ -222,10 +225,10 @@ class LocalCluster:
 
     @checked
     def install_crds(self, definitions: Iterable[ObjectLike]) -> None:
-        """Create CustomResourceDefinitions, or update existing ones. They are served when this returns.
+        """Create or update CustomResourceDefinitions. Their kinds are served by the time this method returns.
 
         :param definitions: complete manifests, as dicts.
-        :raises informers.errors.InvalidError: if the server refuses a definition.
+        :raises informers.errors.InvalidError: if the server rejects a definition.
         """
         from pysedna.controller import create_or_update
 
@@ -238,7 +241,7 @@ class LocalCluster:
             create_or_update(resource, definition, partial(_set_spec, definition["spec"]))
 
     def compact(self) -> None:
-        """Drop the history, so that older resource versions and continue tokens get 410 Expired."""
+        """Discard the watch history, so that older resource versions and continue tokens get 410 Expired."""
         server = self._running()
         if isinstance(server, ApiServer):
             server.call(server.backend.store.compact)
@@ -258,7 +261,7 @@ class LocalCluster:
 
 
 def kubeconfig(address: str) -> dict[str, Any]:
-    """The content of a kubeconfig file for a cluster without authentication.
+    """Return the content of a kubeconfig file for a cluster without authentication.
 
     :param address: the URL of the API server, such as ``http://127.0.0.1:8001``.
     """
@@ -305,10 +308,11 @@ def _process_names(processes: bool | Sequence[str], nodes: Sequence[str]) -> lis
 
 
 def _first_version() -> int:
-    """The first resource version of a new cluster: the microseconds since 1970.
+    """Return the first resource version for a new cluster, which is the current Unix time in microseconds.
 
-    So a cluster that replaces another one on the same port is ahead of all versions that clients remember. Their
-    watches expire and they list again, instead of waiting until the new cluster reaches those versions. A write
-    takes much longer than a microsecond, so the versions of a cluster never overtake the clock.
+    A new cluster may replace an old cluster on the same port while clients still remember old resource versions.
+    Because the new cluster starts above all of those versions, the clients' watches expire and the clients list again.
+    Otherwise, they would wait until the new cluster reached their versions. A write takes much longer than a
+    microsecond, so a cluster's resource version never overtakes the clock.
     """
     return time.time_ns() // 1000

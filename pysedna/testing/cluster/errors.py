@@ -6,10 +6,10 @@ class LocalClusterError(Exception):
 
 
 class StateFileError(LocalClusterError):
-    """The state file cannot be used. It was not changed.
+    """The state file cannot be used. The file was left unchanged.
 
     :param path: the path of the file.
-    :param problem: what is wrong with it.
+    :param problem: what is wrong with the file.
     """
 
     def __init__(self, path: str, problem: str) -> None:

@@ -15,7 +15,7 @@ from pysedna.testing.control_plane.control_plane import ControlPlane
 from pysedna.testing.control_plane.servers import CONTROLLERS
 from pysedna.testing.control_plane.settings import Settings
 
-# A bare `ControlPlane` does not run these, so that tests can write the status of their kinds.
+# `ControlPlane` does not run these controllers by default, so that tests can write the status of their kinds.
 _MORE_CONTROLLERS = ("statefulset-controller", "daemonset-controller", "persistentvolume-binder-controller")
 
 
@@ -29,15 +29,17 @@ def start_control_plane(cleanup: ExitStack, *, controllers: bool, process_nodes:
     # Our nodes must never join the user's cluster, where they would take over pending pods.
     settings = replace(Settings.from_environment(), use_existing_cluster=False)
     names = (*CONTROLLERS, *_MORE_CONTROLLERS) if controllers else ()
-    flags = ["--disable-admission-plugins=TaintNodesByCondition"]  # no controller would remove the taint of a new node
+    # This plugin taints each new node as not ready, and no controller in this cluster would remove the taint.
+    flags = ["--disable-admission-plugins=TaintNodesByCondition"]
     if process_nodes is None:
         return cleanup.enter_context(ControlPlane(controllers=names, api_server_args=flags, settings=settings))
-    # Access to etcd or to a node allows running programs as this user, so both require a client certificate.
+    # Anyone who can access etcd or a node can run programs as this user, so both require a client certificate.
     certificate, key = self_signed(process_nodes.layout.directory, "127.0.0.1", *process_nodes.addresses.values())
     flags += [
-        # Addresses that the relay can listen on; random, because all clusters of this machine share them.
+        # Give Services loopback addresses, so that the relay can listen on them. The range is random because all
+        # clusters on this machine share the loopback network.
         f"--service-cluster-ip-range=127.{secrets.choice(range(SERVICES, PODS))}.0.0/16",
-        "--enable-aggregator-routing=false",  # webhooks in pods are reached at these addresses too
+        "--enable-aggregator-routing=false",  # call webhooks in pods through the Service address too
         "--kubelet-preferred-address-types=InternalIP",
         f"--kubelet-certificate-authority={certificate}",
         f"--kubelet-client-certificate={certificate}",

@@ -1,10 +1,11 @@
 """The state file: an SQLite database that stores each write before it is acknowledged.
 
-It uses a write-ahead log, so a killed process loses no acknowledged write. An existing file is first opened read-only.
-If it is damaged, belongs to another program or has another layout, it is refused and not changed.
+The database uses a write-ahead log, so no acknowledged write is lost if the process is killed. An existing file is
+first opened read-only. If the file is damaged, belongs to another program or has a different schema version, it is
+rejected and left unchanged.
 
-The file contains Secrets, and pods that process nodes would run. So it is private, and is refused if another user
-could have written it.
+The file contains Secrets, and pods that process nodes would run. For this reason, only its owner may access the file,
+and a file that another user could have written is rejected.
 """
 
 import sqlite3
@@ -26,7 +27,7 @@ _HEADER = b"SQLite format 3\0"
 
 
 class StateFile:
-    """An open state file. Not thread-safe: used on the server's thread only.
+    """An open state file. The class is not thread-safe, and is only used on the server's thread.
 
     `first_version` is the first resource version in a new file. The constructor raises `StateFileError` if the file
     cannot be used.
@@ -38,7 +39,7 @@ class StateFile:
         try:
             self._path = trusted_path(self._path)
             with suppress(FileExistsError):
-                self._path.touch(0o600, exist_ok=False)  # SQLite gives its other files the same mode
+                self._path.touch(0o600, exist_ok=False)  # SQLite creates its auxiliary files with the same mode
             files = self._trusted_files()
             fresh = self._path.is_file() and self._path.stat().st_size == 0
             if not fresh:
@@ -53,7 +54,8 @@ class StateFile:
         except sqlite3.Error as error:
             raise self._to_error(error) from error
         try:
-            self._trusted_files()  # in a directory such as /tmp, another user may have created the log meanwhile
+            # Check again: in a shared directory such as /tmp, another user may have just created the write-ahead log.
+            self._trusted_files()
         except OSError as error:
             self.close()
             raise StateFileError(self.path, f"cannot be used: {error.strerror}") from error
@@ -61,7 +63,7 @@ class StateFile:
         """The newest resource version in the file when it was opened."""
 
     def objects(self) -> Iterator[tuple[str, Json]]:
-        """All stored objects, each with its qualified resource."""
+        """Yield the qualified resource name and the content of each stored object."""
         for resource, body in self._database.execute("SELECT resource, body FROM objects ORDER BY resource, path"):
             yield resource, msgspec.json.decode(body)
 
@@ -91,11 +93,11 @@ class StateFile:
         self._database.close()
 
     def _trusted_files(self) -> list[Path]:
-        """Return the paths of the database and of the files that SQLite reads with it. Raises PermissionError."""
+        """Return the paths of the database and its auxiliary files. Raises PermissionError if a path is not trusted."""
         return [trusted_path(f"{self._path}{suffix}") for suffix in ("", "-wal", "-shm", "-journal")]
 
     def _open(self, first_version: int | None) -> None:
-        # Exclusive, so that a second server on the same file fails with "database is locked".
+        # Lock the file exclusively, so that a second server on the same file fails with "database is locked".
         self._database.execute("PRAGMA locking_mode = EXCLUSIVE")
         self._database.execute("PRAGMA journal_mode = WAL")
         self._database.execute("PRAGMA synchronous = NORMAL")
@@ -112,7 +114,7 @@ class StateFile:
         self._database.execute("COMMIT")
 
     def _inspect(self) -> None:
-        """Raise StateFileError unless this is an intact state file. Does not write to it."""
+        """Raise StateFileError unless the file is an intact state file. The file is only read."""
         if not self._path.is_file():
             raise StateFileError(str(self._path), "is not a file")
         try:

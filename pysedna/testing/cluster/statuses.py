@@ -1,4 +1,4 @@
-"""Writes the status of a pod, for both types of nodes."""
+"""Writes the status of a pod. Both simulated nodes and process nodes use this module."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -10,7 +10,11 @@ from pysedna.testing.apiserver.workloads import same_status
 
 
 def write_pod_status(context: Context, pod: Object, status: Mapping[str, Any]) -> None:
-    """Replace the status of this version of a pod, if it differs. Raises ConflictError, NotFoundError."""
+    """Write a pod's status if it differs from the current status.
+
+    :raises ConflictError: if the pod has changed since `pod` was read.
+    :raises NotFoundError: if the pod no longer exists.
+    """
     if same_status(status, pod.to_dict().get("status") or {}):
         return
     metadata = {"resourceVersion": pod.resource_version, "uid": pod.uid}

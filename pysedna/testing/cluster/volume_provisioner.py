@@ -1,6 +1,8 @@
-"""Stands in for a storage driver on the real control plane: gives each claim a volume without any storage behind it.
+"""A fake storage driver for the real control plane.
 
-kube-controller-manager binds the two. Its own provisioner for tests cannot expand volumes, and leaves files in /tmp.
+The driver creates a PersistentVolume without any actual storage for each PersistentVolumeClaim, and
+kube-controller-manager binds the claim to the volume. We do not use the test provisioner that is built into
+kube-controller-manager, because it cannot expand volumes and leaves files in /tmp.
 """
 
 from __future__ import annotations
@@ -18,7 +20,7 @@ _PROVISIONED_BY = "pv.kubernetes.io/provisioned-by"
 
 def setup_provisioner(manager: Manager) -> None:
     """Create the default StorageClass, and add controllers that create, expand and delete the volumes of any class."""
-    # The API server lets a claim grow only if it has a class that allows it.
+    # The API server only lets a claim grow if the claim's StorageClass allows volume expansion.
     metadata = {"name": "standard", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}
     storage_class = {"metadata": metadata, "provisioner": _DRIVER, "allowVolumeExpansion": True}
     manager.client.resource("storage.k8s.io/v1", "StorageClass").create(storage_class)

@@ -1,8 +1,8 @@
 """Finds the programs of the control plane: etcd, kube-apiserver, kube-controller-manager.
 
-The places, in this order: the program's own variable (``TEST_ASSET_ETCD``, ...), the directory ``KUBEBUILDER_ASSETS``,
-and the cache of `pysedna install-kube`. The directories of envtest contain no kube-controller-manager, so that one may
-come from the cache while the others come from there.
+Each program is looked up in these places, in order: the program's own environment variable (``TEST_ASSET_ETCD``, ...),
+the directory ``KUBEBUILDER_ASSETS``, and the cache of `pysedna install-kube`. The programs need not come from the same
+place. For example, envtest's asset directories contain no kube-controller-manager, which can then come from the cache.
 """
 
 from __future__ import annotations
@@ -20,12 +20,15 @@ ETCD_VERSION = "3.4.16"
 
 
 def cache_directory(settings: Settings) -> Path:
-    """The cache directory for the pinned versions."""
+    """Return the cache directory for the pinned versions of Kubernetes and etcd."""
     return settings.cache / f"{KUBERNETES_VERSION}-etcd-{ETCD_VERSION}"
 
 
 def find_binaries(settings: Settings, programs: Sequence[str] = PROGRAMS) -> Mapping[str, Path]:
-    """The path of each program. Raises BinariesMissingError, and PermissionError for a cache of another user."""
+    """Return the path of each program.
+
+    Raises BinariesMissingError if a program is not found, and PermissionError if the cache belongs to another user.
+    """
     found: dict[str, Path] = {}
     missing: list[str] = []
     for name in programs:
@@ -53,5 +56,5 @@ def _find(name: str, settings: Settings) -> Path | None:
 
 
 def is_program(path: Path) -> bool:
-    """Whether the path is an executable file."""
+    """Return whether the path is an executable file."""
     return path.is_file() and os.access(path, os.X_OK)

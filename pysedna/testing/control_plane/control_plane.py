@@ -28,20 +28,24 @@ class ControlPlane:
     The servers are killed, and the temporary directory is removed, when the process that started them exits, even by
     SIGKILL.
 
-    With ``USE_EXISTING_CLUSTER=true`` it uses the cluster of the current kubeconfig instead, and starts nothing. Calls
-    that would disrupt that cluster raise ExternalClusterError. `stop` removes the users that were added.
-    Not thread-safe; `client` is.
+    With ``USE_EXISTING_CLUSTER=true``, no servers are started, and the cluster of the current kubeconfig is used
+    instead. Calls that would disrupt that cluster raise ExternalClusterError, and `stop` deletes the users that
+    `add_user` has added to it.
+
+    This class is not thread-safe, but its `client` is.
 
     The counterpart of controller-runtime's ``envtest.Environment``.
 
     :param folder: where to keep data and logs; by default a temporary directory
-    :param controllers: the controllers of kube-controller-manager, which is not needed if there are none
+    :param controllers: the controllers to enable in kube-controller-manager. If the list is empty,
+        kube-controller-manager is not needed
     :param api_server_args: additional flags for kube-apiserver, such as ``--feature-gates=WatchList=false``.
         Pods get the token of their service account only with ``--enable-admission-plugins=ServiceAccount``.
         A webhook behind a Service of type ExternalName needs ``--enable-aggregator-routing=false``.
-    :param etcd_tls: a certificate for 127.0.0.1 and its key, as `self_signed` returns them, which etcd then requires of
-        its clients. Without them, all users of this machine can read and write etcd.
-    :param settings: where the programs are, and their timeouts; by default from the environment variables
+    :param etcd_tls: a certificate for 127.0.0.1 and its key, as returned by `self_signed`. If given, etcd requires its
+        clients to present this certificate. Otherwise, all users of this machine can read from and write to etcd.
+    :param settings: the locations of the programs, and their start and stop timeouts; by default they are read from the
+        environment variables
     :raises SettingError: an environment variable has an invalid value
     """
 
@@ -56,7 +60,7 @@ class ControlPlane:
         settings: Settings | None = None,
     ) -> None:
         self._settings = settings if settings is not None else Settings.from_environment()
-        self._folder_wanted = None if folder is None else Path(folder)
+        self._given_folder = None if folder is None else Path(folder)
         self._controllers = tuple(controllers)
         self._api_server_args = tuple(api_server_args)
         self._etcd_tls = etcd_tls
@@ -64,14 +68,14 @@ class ControlPlane:
         self._servers: Servers | None = None
         self._client: Client | None = None
         self._users: list[User] = []
-        self._pid: int | None = None  # of the process that started it
+        self._pid: int | None = None  # the id of the process that called start()
 
     def start(self) -> None:
-        """Start the servers and block until they are ready, about ten seconds.
+        """Start the servers and block until they are ready, which takes about ten seconds.
 
-        :raises BinariesMissingError: a program is not installed, or this is not Linux
-        :raises ServerStartError: a server exited or was not ready in time; all are stopped
-        :raises RuntimeError: it is already started
+        :raises BinariesMissingError: a program is not installed, or the operating system is not Linux
+        :raises ServerStartError: a server exited or was not ready in time; the other servers are then stopped too
+        :raises RuntimeError: the control plane is already started
         """
         if self._folder is not None:
             raise RuntimeError("the control plane is already started")
@@ -86,7 +90,7 @@ class ControlPlane:
                 self._servers = Servers(
                     programs,
                     self._folder,
-                    temporary=self._folder_wanted is None,
+                    temporary=self._given_folder is None,
                     controllers=self._controllers,
                     api_server_args=self._api_server_args,
                     etcd_tls=self._etcd_tls,
@@ -101,9 +105,9 @@ class ControlPlane:
 
     @checked
     def stop(self, timeout: float | None = None) -> bool:
-        """Kill the servers, close the clients and remove the temporary directory. Returns True.
+        """Kill the servers, close the clients and remove the temporary directory. Always returns True.
 
-        :param timeout: seconds, as in `LocalCluster.stop`; ignored, because killing is fast
+        :param timeout: a number of seconds, as in `LocalCluster.stop`. It is ignored, because killing is fast
         """
         if self._pid != os.getpid():  # a forked child must not stop the cluster of its parent
             return True
@@ -119,7 +123,7 @@ class ControlPlane:
         if self._servers is not None:
             self._servers.stop()
             self._servers = None
-        if self._folder is not None and self._folder_wanted is None:
+        if self._folder is not None and self._given_folder is None:
             shutil.rmtree(self._folder, ignore_errors=True)
         self._folder = None
         return True
@@ -135,7 +139,7 @@ class ControlPlane:
 
     @property
     def address(self) -> str:
-        """`https://127.0.0.1:PORT`. Restarts of the API server do not change it."""
+        """The URL of the API server, `https://127.0.0.1:PORT`. It stays the same when the API server restarts."""
         return self.client.server
 
     @property
@@ -163,23 +167,23 @@ class ControlPlane:
 
     @checked
     def install_crds(self, definitions: Iterable[ObjectLike]) -> None:
-        """Create or replace CustomResourceDefinitions. They are served when this returns.
+        """Create or replace CustomResourceDefinitions, and wait until the API server serves their kinds.
 
-        :param definitions: complete manifests, such as those of `pysedna.controller.crd`
-        :raises ApiError: a definition is refused
-        :raises ServerStartError: they are not served in time
+        :param definitions: complete manifests, such as the results of `pysedna.controller.crd`
+        :raises ApiError: a definition is rejected
+        :raises ServerStartError: the kinds are not served within the start timeout
         """
         install_crds(self.client, definitions, timeout=self._settings.start_timeout)
 
     @checked
     def add_user(self, name: str, *, rules: Sequence[Rule], namespace: str | None = None) -> User:
-        """Add a service account whose token expires after a day. Its permissions apply when this returns.
+        """Add a service account, and wait until its permissions are in effect. Its token expires after a day.
 
         :param name: the name of the service account
         :param rules: RBAC PolicyRules, such as ``{"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}``
         :param namespace: where the rules apply; by default in the whole cluster
         :raises AlreadyExistsError: the name is taken
-        :raises ServerStartError: the rules do not apply in time
+        :raises ServerStartError: the rules are not in effect within the start timeout
         """
         user = create_user(
             self.client,
@@ -196,15 +200,19 @@ class ControlPlane:
     def restart_api_server(self) -> None:
         """Stop the API server with SIGTERM, start it again on the same port, and block until it is ready.
 
-        It may be frozen or killed. The controllers are restarted too, as they may wait for up to half a minute after
-        several lost connections; this does not wait for them.
+        This also works after `freeze` or `kill_api_server`. kube-controller-manager is restarted too, because after
+        several lost connections its controllers may wait up to half a minute before they reconnect. This method does
+        not wait until the controllers are ready.
 
-        :raises ServerStartError: it exited or was not ready in time
+        :raises ServerStartError: the API server exited or was not ready in time
         """
         self._own_servers("restart the API server").restart_api_server()
 
     def restart_controllers(self) -> None:
-        """Restart kube-controller-manager without waiting for it, so that its garbage collector finds new kinds."""
+        """Restart kube-controller-manager, so that its garbage collector discovers new kinds.
+
+        This method does not wait until the controllers are ready.
+        """
         self._own_servers("restart the controllers").restart_controllers()
 
     def kill_api_server(self) -> None:
@@ -222,7 +230,7 @@ class ControlPlane:
     def compact(self) -> None:
         """Drop the history in etcd, and restart the API server to empty its cache. Takes about five seconds.
 
-        All earlier resource versions and continue tokens then get 410 Expired, even the newest ones.
+        Afterwards, all earlier resource versions and continue tokens, even the newest, are rejected with 410 Expired.
         """
         self._own_servers("compact etcd").compact()
 
@@ -234,9 +242,9 @@ class ControlPlane:
         return PROGRAMS if self._controllers else PROGRAMS[:2]
 
     def _make_folder(self) -> Path:
-        if self._folder_wanted is None:
+        if self._given_folder is None:
             return Path(tempfile.mkdtemp(prefix="pysedna-control-plane-"))
-        return make_trusted_directory(self._folder_wanted)
+        return make_trusted_directory(self._given_folder)
 
     def _own_servers(self, action: str) -> Servers:
         if self._servers is not None:

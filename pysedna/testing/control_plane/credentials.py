@@ -12,7 +12,8 @@ from typing import Any
 
 from informers import ConfigError, yaml
 
-# The end of an EC private key (SEC 1, C.4): the curve P-256. The optional public key is left out.
+# The last field of a DER-encoded EC private key (SEC 1, C.4), which names the curve P-256. The optional public key that
+# could follow is left out.
 _P256 = bytes.fromhex("a00a06082a8648ce3d030107")
 _P256_ORDER = 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632551
 
@@ -27,20 +28,21 @@ def signing_key() -> str:
 
 
 def admin_token_file(token: str) -> str:
-    """The content of kube-apiserver's --token-auth-file, with one user in the group system:masters."""
+    """Return the content of kube-apiserver's --token-auth-file, with one user in the group system:masters."""
     return f'{token},admin,admin,"system:masters"\n'
 
 
 def kubeconfig(*, server: str, certificate_authority: bytes, token: str) -> str:
-    """The content of the administrator's kubeconfig. It contains the certificate, so the file can be moved."""
+    """Return the content of the administrator's kubeconfig. The certificate is embedded, so the file can be moved."""
     cluster = {"server": server, "certificate-authority-data": base64.b64encode(certificate_authority).decode()}
     return _render(cluster, "admin", token)
 
 
 def for_user(path: str, *, user: str, token: str) -> str:
-    """A kubeconfig for another user of the same cluster. `path`: a kubeconfig, or several joined by ``:``.
+    """Return the content of a kubeconfig for another user of the current cluster in an existing kubeconfig.
 
-    Raises informers.errors.ConfigError if `path` has no current context or cluster.
+    `path` is the path of the existing kubeconfig, or several paths joined by ``:``. Raises informers.errors.ConfigError
+    if these files have no current context or cluster.
     """
     files = [Path(part).expanduser() for part in path.split(os.pathsep) if part]
     configs = [(file, yaml.load(file.read_bytes()) or {}) for file in files if file.is_file()]
@@ -48,7 +50,7 @@ def for_user(path: str, *, user: str, token: str) -> str:
     _, context = _named(configs, "contexts", current, "context")
     file, cluster = _named(configs, "clusters", context.get("cluster", ""), "cluster")
     authority = cluster.pop("certificate-authority", None)
-    if authority is not None:  # a path relative to that file
+    if authority is not None:  # this path is relative to the kubeconfig file that defines the cluster
         cluster["certificate-authority-data"] = base64.b64encode((file.parent / authority).read_bytes()).decode()
     return _render(cluster, user, token)
 
@@ -56,7 +58,7 @@ def for_user(path: str, *, user: str, token: str) -> str:
 def _named(
     configs: Sequence[tuple[Path, dict[str, Any]]], section: str, name: str, member: str
 ) -> tuple[Path, dict[str, Any]]:
-    """Find the first entry with this name, like kubectl, and the file that contains it."""
+    """Return the first file that has an entry with this name, and the entry. kubectl also uses the first match."""
     for file, config in configs:
         for entry in config.get(section) or ():
             if entry["name"] == name:

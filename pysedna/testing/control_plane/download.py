@@ -1,7 +1,8 @@
 """Installs the programs of the control plane, and kubectl, from conda-forge into the cache.
 
-They are Go programs that need no libraries, so no conda environment is created: each package is downloaded, verified
-and unpacked, and only its programs are kept. The cache directory appears in one rename, so it is complete or absent.
+These are Go programs that need no libraries, so no conda environment is created. Each package is downloaded, verified
+and unpacked, and only its programs are kept. The cache directory is put in place with a single rename, so it is either
+complete or absent.
 """
 
 from __future__ import annotations
@@ -73,11 +74,12 @@ def install_binaries(
 ) -> Path:
     """Install etcd, kube-apiserver, kube-controller-manager and kubectl into the cache, and return their directory.
 
-    If they are already there, it needs no network. Of several concurrent calls, one installs and the others wait.
+    If the programs are already in the cache, the network is not used. If several calls run concurrently, one call
+    installs the programs and the others wait for it.
 
-    :param settings: the location of the cache; by default from the environment variables
+    :param settings: the location of the cache; by default it is read from the environment variables
     :param channel: the name or URL of conda-forge or a mirror
-    :param progress: is called with the bytes downloaded so far, and the total
+    :param progress: a function that is called with the number of bytes downloaded so far and the total number of bytes
     :raises InstallError: the extra ``kube`` is missing, the channel is unreachable or lacks a package for this
         platform, or a checksum does not match
     :raises OSError: the cache cannot be written
@@ -93,7 +95,10 @@ def install_packages(
     channel: str = "conda-forge",
     progress: Progress = lambda done, total: None,
 ) -> Path:
-    """Like `install_binaries`, for any packages. Replaces `directory` unless it has all their programs."""
+    """Install the programs of `packages` into `directory`, in the same way as `install_binaries`.
+
+    If the directory already has all the programs, it is left as it is. Otherwise it is replaced.
+    """
     if not _is_complete(packages, directory):
         with _staging_directory(directory.parent) as staging:
             if not _is_complete(packages, directory):
@@ -112,11 +117,11 @@ def _staging_directory(cache: Path) -> Iterator[Path]:
     """Lock the cache, and yield a temporary directory in it. The kernel releases the lock if the process dies."""
     import fcntl
 
-    make_trusted_directory(cache)  # its programs will run as this user
+    make_trusted_directory(cache)  # the programs in the cache will run as this user, so others must not change them
     staging = cache / "staging"
     with (cache / "lock").open("a") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        shutil.rmtree(staging, ignore_errors=True)  # left by a process that was killed
+        shutil.rmtree(staging, ignore_errors=True)  # a process that was killed may have left this directory behind
         make_trusted_directory(staging / "bin")
         try:
             yield staging
@@ -163,13 +168,17 @@ def _select_build(package: Package, records: list[RepoDataRecord], platform: str
         if record.name.normalized == package.name and record.sha256 and pinned in (None, record.sha256.hex())
     ]
     if not builds:
-        wanted = f"{package.name} {package.version} for {platform}" + (f" with SHA-256 {pinned}" if pinned else "")
-        raise InstallError(f"the conda channel has no {wanted}: {_USE_OTHER_PROGRAMS}")
+        description = f"{package.name} {package.version} for {platform}" + (f" with SHA-256 {pinned}" if pinned else "")
+        raise InstallError(f"the conda channel has no {description}: {_USE_OTHER_PROGRAMS}")
     return max(builds, key=lambda record: record.build_number)
 
 
 async def _download(record: RepoDataRecord, archive: Path, report: Callable[[], None]) -> None:
-    """Download a package. It may take any time as long as data arrives, but not exceed the size in the index."""
+    """Download a package to the file `archive`.
+
+    The download has no overall time limit. It fails if data stops arriving, or if the file grows beyond the size given
+    in the channel's index.
+    """
     from rattler import Client
     from rattler.package_streaming import download_to_path
 
@@ -202,6 +211,9 @@ def _size(path: Path) -> int:
 
 
 def _reason(error: BaseException) -> str:
-    """The root cause, which py-rattler puts on the last line, without URLs: that of a mirror may contain a token."""
+    """Return the root cause of an error, which py-rattler puts on the last line of the message.
+
+    URLs are removed from the text, because the URL of a mirror may contain a token.
+    """
     cause = str(error).strip().rpartition("\n")[2].strip().removeprefix("Caused by: ")
     return re.sub(r"( for url)? ?\S*://\S*", "", cause) or "timed out"

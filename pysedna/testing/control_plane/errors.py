@@ -1,7 +1,7 @@
 """Exceptions of the real control plane in tests. (Error responses of its API are `informers.errors.ApiError`.)
 
 ControlPlaneError
-├── BinariesMissingError    a program is not installed; the message says how to get it, and skips tests
+├── BinariesMissingError    a program is not installed; the message says how to get it, and tests are skipped
 ├── InstallError            the programs could not be downloaded or verified
 ├── ServerStartError        a server did not start; the message has the end of its log
 ├── ServerNotRunningError   the call needs a running control plane
@@ -23,7 +23,7 @@ class InstallError(ControlPlaneError):
 
 
 class ServerStartError(ControlPlaneError):
-    """A server exited, or was not ready in time. `log` is the end of its log."""
+    """A server exited, or was not ready in time. The attribute `log` holds the last lines of the server's log."""
 
     def __init__(self, message: str, *, log: str = "") -> None:
         super().__init__(f"{message}; the end of its log:\n{log}" if log else message)

@@ -18,15 +18,19 @@ KeyPair = tuple[Path, Path]
 
 
 def is_member(url: str, name: str, tls: KeyPair | None = None) -> bool:
-    """Whether the etcd with this name listens there, and not another one. Raises OSError, HTTPError."""
+    """Return whether the etcd that listens at `url` has a member with this name, and so is not some other etcd.
+
+    Raises OSError or HTTPError if the request fails.
+    """
     members = _post(url, tls, "/v3/cluster/member/list", {}, timeout=_PROBE_SECONDS).get("members", [])
     return any(member.get("name") == name for member in members)
 
 
 def compact(url: str, tls: KeyPair | None = None) -> int:
-    """Drop all revisions before the current one, and return that one. Raises OSError, HTTPError.
+    """Compact etcd up to its current revision, and return that revision.
 
-    It first creates a revision, so that all resource versions known to clients are dropped.
+    A key is written first to create a new revision, so that every resource version known to a client is compacted.
+    Raises OSError or HTTPError if a request fails.
     """
     key = base64.b64encode(b"pysedna/compacted").decode()
     revision = _post(url, tls, "/v3/kv/put", {"key": key, "value": ""})["header"]["revision"]

@@ -20,7 +20,7 @@ Definition = Mapping[str, Any]
 
 
 def create_or_replace(client: Client, definition: Definition) -> Object:
-    """Create an object, or replace the existing one with this name. Raises ApiError."""
+    """Create an object, or replace the existing object with the same name. Raises ApiError if a request fails."""
     resource = client.resource(definition["apiVersion"], definition["kind"])
     metadata = definition["metadata"]
     while True:
@@ -32,11 +32,14 @@ def create_or_replace(client: Client, definition: Definition) -> Object:
             version = {"resourceVersion": current.resource_version}
             return resource.replace({**definition, "metadata": {**metadata, **version}})
         except (ConflictError, NotFoundError):
-            continue  # it was changed or deleted in the meantime
+            continue  # the object was changed or deleted in the meantime
 
 
 def install_crds(client: Client, definitions: Iterable[ObjectLike], *, timeout: float) -> None:
-    """Create or replace definitions, and wait until they are served. Raises ApiError, ServerStartError."""
+    """Create or replace CustomResourceDefinitions, and wait until the API server serves their kinds.
+
+    Raises ApiError if a definition is rejected, and ServerStartError after `timeout` seconds.
+    """
     manifests = [*map(as_mapping, definitions)]
     for manifest in manifests:
         create_or_replace(client, manifest)
@@ -46,7 +49,8 @@ def install_crds(client: Client, definitions: Iterable[ObjectLike], *, timeout: 
 def wait_until_served(client: Client, definitions: Iterable[Definition], *, timeout: float) -> None:
     """Wait until all versions of the CustomResourceDefinitions can be listed and discovered.
 
-    An API server serves them some time after it has accepted them. Raises ServerStartError after `timeout` seconds.
+    After an API server has accepted a definition, it takes some time to start serving the kind. Raises ServerStartError
+    after `timeout` seconds.
     """
     deadline = time.monotonic() + timeout
     for definition in definitions:
@@ -60,10 +64,10 @@ def install_webhooks(client: Client, configurations: Iterable[ObjectLike], *, ur
 
     :param client: a client that may write webhook configurations
     :param configurations: complete manifests
-    :param url: ``https://HOST:PORT`` of the webhook. It replaces every ``clientConfig.service``, whose path is
-        kept, because services have no endpoints here.
-    :param authority: PEM data to verify the webhook with
-    :raises ApiError: a configuration is refused
+    :param url: ``https://HOST:PORT`` of the webhook server. Services have no endpoints in a test control plane, so
+        every ``clientConfig.service`` is replaced by this URL, followed by the path that the service reference has.
+    :param authority: the CA certificate, in PEM format, with which the API server verifies the webhook server
+    :raises ApiError: a configuration is rejected
     """
     bundle = base64.b64encode(authority).decode()
     for configuration in map(as_mapping, configurations):
@@ -91,7 +95,7 @@ def _is_served(client: Client, definition: Definition) -> bool:
 
 
 def _at_url(config: Mapping[str, Any], url: str, bundle: str) -> dict[str, Any]:
-    """The clientConfig of a webhook, with a service replaced by `url`."""
+    """Return the clientConfig of a webhook, with its service reference, if it has one, replaced by `url`."""
     service = config.get("service")
     if service is not None:
         rest = {name: value for name, value in config.items() if name != "service"}
@@ -100,9 +104,10 @@ def _at_url(config: Mapping[str, Any], url: str, bundle: str) -> dict[str, Any]:
 
 
 def wait_until(condition: Callable[[], bool], what: str, deadline: float) -> None:
-    """Block until `condition()` returns True. An ApiError counts as False. `deadline` is a time of time.monotonic.
+    """Block until `condition()` returns True. An ApiError raised by `condition` counts as False.
 
-    Raises ServerStartError with the last ApiError.
+    `deadline` is a value of time.monotonic(). When it has passed, ServerStartError is raised, and its message includes
+    the last ApiError.
     """
     reason = ""
     while True:

@@ -1,7 +1,8 @@
 """Chooses loopback ports that are likely to stay free while a server restarts.
 
-A port from the kernel (bind to port 0) can be taken by an outgoing connection at any time. These ports are below the
-range that the kernel uses, so only a process that asks for the same number can take one.
+A port that the kernel chooses (when a socket binds to port 0) is an ephemeral port, which an outgoing connection can
+take whenever it is free. This module chooses ports below the ephemeral range, so another process can take such a port
+only by asking for that exact number.
 """
 
 from __future__ import annotations
@@ -17,7 +18,8 @@ _TRIES = 200
 def free_ports(count: int) -> Sequence[int]:
     """Choose different free TCP ports on 127.0.0.1. Raises OSError if there are not enough."""
     chosen: list[int] = []
-    generator = random.SystemRandom()  # `random` may be seeded, and processes would try the same ports
+    # The global generator of `random` may have been seeded, in which case all processes would try the same ports.
+    generator = random.SystemRandom()
     for _ in range(_TRIES):
         port = generator.randint(_FIRST, _LAST)
         if port not in chosen and _is_free(port):
@@ -29,7 +31,7 @@ def free_ports(count: int) -> Sequence[int]:
 
 def _is_free(port: int) -> bool:
     with socket.socket() as probe:
-        # like the servers, ignore connections in TIME_WAIT
+        # Ignore connections in TIME_WAIT, as the servers do when they bind.
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
             probe.bind(("127.0.0.1", port))

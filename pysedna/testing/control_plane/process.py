@@ -22,13 +22,17 @@ _FREEZE_SECONDS = 10.0
 
 
 class Server:
-    """A program that runs until it is stopped or this process ends, even by SIGKILL. Not thread-safe.
+    """A background program that runs until it is stopped, or until this process ends, even by SIGKILL.
 
-    Its output is appended to ``FOLDER/NAME.log``. It can be started again after it has exited.
+    The program's output is appended to ``FOLDER/NAME.log``. The program can be started again after it has exited. Not
+    thread-safe.
     """
 
     def __init__(self, name: str, *, directory: Path, temporary: bool) -> None:
-        """`temporary`: remove the directory if this process is killed."""
+        """Create a server that is not yet running.
+
+        :param temporary: remove `directory` if this process is killed
+        """
         self.name = name
         self.log_file = directory / f"{name}.log"
         self._remove = str(directory) if temporary else ""
@@ -38,7 +42,7 @@ class Server:
 
     @property
     def pid(self) -> int:
-        """The process id. Raises ServerNotRunningError."""
+        """The process id of the program. Raises ServerNotRunningError if the program is not running."""
         self._running()
         return self._pid
 
@@ -48,7 +52,10 @@ class Server:
         return self._process is not None and self._process.poll() is None
 
     def start(self, command: Sequence[str | Path], environment: Mapping[str, str] | None = None) -> None:
-        """Start the program with `environment` added to ours, and do not wait for it. It must not be running."""
+        """Start the program, which must not be running already, and return without waiting until it is ready.
+
+        The program inherits the environment of this process, plus the variables in `environment`.
+        """
         assert not self.running, f"{self.name} is already running"
         self.stop(0)
         with self.log_file.open("ab") as log:
@@ -70,8 +77,8 @@ class Server:
     def wait_until(self, ready: Callable[[], bool], *, timeout: float) -> None:
         """Block until `ready()` returns True, calling it 20 times a second. OSError and HTTPError count as False.
 
-        Raises ServerStartError if the server exits or is not ready after `timeout` seconds, with the last exception
-        and the end of the log.
+        Raises ServerStartError if the server exits or is not ready after `timeout` seconds. The error includes the end
+        of the log and, after a timeout, the last exception from `ready`.
         """
         deadline = time.monotonic() + timeout
         while True:
@@ -89,15 +96,15 @@ class Server:
 
     @property
     def exit_status(self) -> int | None:
-        """The exit status as in a shell (137: killed); None while the program runs and before its first start."""
+        """The exit status as a shell reports it (137 after SIGKILL), or None if the program runs or never started."""
         return None if self._process is None else self._process.poll()
 
     def log_tail(self) -> str:
-        """The last lines of the log since the last start."""
+        """Return the last lines that the program has logged since it was last started."""
         return "\n".join(self.log_since_start().splitlines()[-_LOG_LINES:])
 
     def log_since_start(self) -> str:
-        """The log since the last start."""
+        """Return everything that the program has logged since it was last started."""
         if not self.log_file.exists():
             return ""
         with self.log_file.open("rb") as file:
@@ -105,9 +112,9 @@ class Server:
             return file.read().decode(errors="replace")
 
     def freeze(self) -> None:
-        """Suspend the program with SIGSTOP. Its connections stay open. Raises ServerNotRunningError.
+        """Suspend the program with SIGSTOP, and block until all of its threads have stopped.
 
-        Blocks until all of its threads have stopped.
+        The program's connections stay open. Raises ServerNotRunningError if the program is not running.
         """
         self._send(signal.SIGSTOP)
         deadline = time.monotonic() + _FREEZE_SECONDS
@@ -115,7 +122,7 @@ class Server:
             time.sleep(0.001)
 
     def thaw(self) -> None:
-        """Resume a frozen program. Does nothing if it is not frozen. Raises ServerNotRunningError."""
+        """Resume the program if it is frozen. Raises ServerNotRunningError if the program is not running."""
         self._send(signal.SIGCONT)
 
     def kill(self) -> None:
@@ -123,9 +130,9 @@ class Server:
         self.stop(0)
 
     def stop(self, timeout: float) -> bool:
-        """Send SIGTERM, then SIGKILL after `timeout` seconds, and wait for the exit. With a timeout of 0 only SIGKILL.
+        """Send SIGTERM, then SIGKILL after `timeout` seconds, and wait until the program has exited.
 
-        Returns whether the program exited without SIGKILL.
+        With a timeout of 0, only SIGKILL is sent. Returns whether the program exited without SIGKILL.
         """
         process = self._process
         if process is None:
@@ -136,11 +143,14 @@ class Server:
                 self._send(signal.SIGKILL)
             process.wait()
         assert process.stdin is not None
-        process.stdin.close()  # last, because this tells the supervisor that we are gone
+        process.stdin.close()  # close the pipe last, because the supervisor takes that as the exit of this process
         return graceful
 
     def _all_threads_stopped(self) -> bool:
-        """Read the states from /proc, where each follows the program's name in parentheses."""
+        """Return whether all threads of the program have stopped, according to /proc.
+
+        In a thread's ``stat`` file, the state follows the program's name, which is in parentheses.
+        """
         try:
             tasks = list(Path(f"/proc/{self._pid}/task").iterdir())
             states = [(task / "stat").read_text().rpartition(")")[2].split()[0] for task in tasks]

@@ -26,15 +26,17 @@ CONTROLLERS = (
     "job-controller",
     "ttl-after-finished-controller",
     "serviceaccount-controller",
-    "persistentvolumeclaim-protection-controller",  # these two remove the finalizers of claims and volumes
+    # The next two controllers remove the protection finalizers of PersistentVolumeClaims and PersistentVolumes.
+    "persistentvolumeclaim-protection-controller",
     "persistentvolume-protection-controller",
     "clusterrole-aggregation-controller",  # without it, the roles view, edit and admin are empty
 )
 """The controllers of kube-controller-manager that run by default."""
 
-# A watch without a resource version fails unless the API server's cache reaches etcd's revision within 3 s. An etcd
-# before 3.4.31 or 3.5.13 is not asked for its progress, so it must report it often. Later releases rename the option;
-# they would refuse an unknown flag, but ignore an unknown variable.
+# A watch without a resource version fails unless the API server's watch cache catches up with etcd's revision within
+# 3 s. The API server does not request progress notifications from an etcd older than 3.4.31 or 3.5.13, so such an etcd
+# must send them often by itself. The interval is set with an environment variable because later etcd releases rename
+# the option: they would reject an unknown flag, but they ignore an unknown variable.
 _ETCD_ENVIRONMENT = {"ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL": "500ms"}
 
 _START_TRIES = 5
@@ -45,7 +47,7 @@ logger = logging.getLogger(__name__)
 
 
 class Servers:
-    """etcd, kube-apiserver and, if there are `controllers`, kube-controller-manager. Not thread-safe."""
+    """Runs etcd, kube-apiserver and, unless `controllers` is empty, kube-controller-manager. Not thread-safe."""
 
     def __init__(
         self,
@@ -76,7 +78,7 @@ class Servers:
 
     @property
     def address(self) -> str:
-        """`https://127.0.0.1:PORT`."""
+        """The URL of the API server, `https://127.0.0.1:PORT`."""
         return f"https://127.0.0.1:{self._ports[2]}"
 
     @property
@@ -86,13 +88,14 @@ class Servers:
 
     @property
     def certificate(self) -> Path:
-        """The certificate of the API server, followed by the authority that signed it."""
+        """The file with the certificate of the API server, followed by the CA certificate that signed it."""
         return self._directory / "certificates" / "apiserver.crt"
 
     def start(self) -> None:
-        """Start all servers and block until they are ready. Raises ServerStartError.
+        """Start all servers and block until they are ready. Raises ServerStartError if a server fails to start.
 
-        If another process takes one of the ports in the meantime, they are started again on other ports.
+        If another process takes one of the chosen ports before a server binds it, all servers are started again on
+        other ports.
         """
         write_private(self._directory / "signing.key", signing_key())
         write_private(self._directory / "tokens.csv", admin_token_file(self._token))
@@ -120,16 +123,19 @@ class Servers:
             self.controller_manager.wait_until(self._controllers_are_active, timeout=self._start_timeout)
 
     def stop(self) -> bool:
-        """Kill all servers; their data is not needed any more. Returns whether all have exited."""
+        """Kill all servers, and return whether all have exited.
+
+        A graceful shutdown is unnecessary, because the servers' data is not needed any more.
+        """
         servers = (self.controller_manager, self.api_server, self.etcd)
         for server in servers:
             server.kill()
         return not any(server.running for server in servers)
 
     def restart_api_server(self) -> None:
-        """Restart the API server on its port, then the controllers. It may be frozen or stopped.
+        """Restart the API server on the same port, and then restart the controllers.
 
-        Raises ServerStartError.
+        This also works if the API server is frozen or has exited. Raises ServerStartError if it fails to start.
         """
         if not self.etcd.running:
             raise ServerNotRunningError("the control plane is not running")
@@ -144,16 +150,17 @@ class Servers:
                 self.api_server.kill()
                 if _PORT_TAKEN not in error.log or time.monotonic() >= deadline:
                     raise
-        self.restart_controllers()  # after several lost connections they would wait for up to half a minute
+        # After several lost connections, the controllers would wait up to half a minute before they reconnect.
+        self.restart_controllers()
 
     def restart_controllers(self) -> None:
-        """Restart kube-controller-manager, if there is one, without waiting for it."""
+        """Restart kube-controller-manager if any controllers are enabled, without waiting until it is ready."""
         if self._controllers:
             self.controller_manager.kill()
             self.controller_manager.start(self._controller_manager_command())
 
     def compact(self) -> None:
-        """Drop the history in etcd and, by a restart, in the cache of the API server."""
+        """Drop the history in etcd, and restart the API server to drop the history in its watch cache."""
         etcd.compact(self._etcd_url, self._etcd_tls)
         self.restart_api_server()
 
@@ -192,7 +199,7 @@ class Servers:
             f"--etcd-servers={self._etcd_url}",
             *self._etcd_tls_flags("--etcd-cafile", "--etcd-certfile", "--etcd-keyfile"),
             "--bind-address=127.0.0.1",
-            "--advertise-address=127.0.0.1",  # otherwise it needs a network interface
+            "--advertise-address=127.0.0.1",  # without this flag, the API server needs an external network interface
             f"--secure-port={self._ports[2]}",
             f"--cert-dir={self.certificate.parent}",
             "--service-account-issuer=https://kubernetes.default.svc",
@@ -200,18 +207,20 @@ class Servers:
             f"--service-account-signing-key-file={key}",
             "--service-cluster-ip-range=10.0.0.0/16",
             "--allow-privileged=true",
-            # A call to a webhook's Service goes to its endpoints, or fails at once, instead of leaving this machine.
+            # With this flag, the API server calls a webhook's Service through the Service's endpoints, and fails at
+            # once if there are none. Without the flag, the call would go to the cluster IP and leave this machine.
             "--enable-aggregator-routing=true",
             "--authorization-mode=RBAC",
             f"--token-auth-file={self._directory / 'tokens.csv'}",
-            # As in envtest, a pod needs no service account, unless the caller asks for this plugin.
+            # As in envtest, the ServiceAccount admission plugin is disabled unless the caller enables it, so that a pod
+            # can be created without a service account.
             *(
                 ()
                 if _enables(self._api_server_args, "ServiceAccount")
                 else ("--disable-admission-plugins=ServiceAccount",)
             ),
-            "--endpoint-reconciler-type=none",  # the other types refuse a loopback address
-            "--shutdown-watch-termination-grace-period=1s",  # otherwise a stop takes a minute
+            "--endpoint-reconciler-type=none",  # the other reconciler types reject a loopback address
+            "--shutdown-watch-termination-grace-period=1s",  # without this flag, stopping the server takes a minute
             *self._api_server_args,
         )
 
@@ -232,13 +241,17 @@ class Servers:
         )
 
     def _api_is_ready(self) -> bool:
-        """Whether the server is ready and has created the namespace `default`, which happens a little later."""
+        """Return whether the API server reports ready and has created the namespace `default`.
+
+        The namespace appears a little after the server first reports ready.
+        """
         return self._get("/readyz") == b"ok" and bool(self._get("/api/v1/namespaces/default"))
 
     def _controllers_are_active(self) -> bool:
         if "clusterrole-aggregation-controller" in self._controllers:
             admin = self._get("/apis/rbac.authorization.k8s.io/v1/clusterroles/admin")
-            if b'"pods/log"' not in admin:  # this rule arrives last, through view and edit
+            # The rule for pods/log reaches the role "admin" last, because it is aggregated through "view" and "edit".
+            if b'"pods/log"' not in admin:
                 return False
         if "serviceaccount-controller" not in self._controllers:
             return True

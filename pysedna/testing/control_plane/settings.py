@@ -1,4 +1,4 @@
-"""`Settings`: reads envtest's environment variables. Only this module does."""
+"""`Settings`: reads envtest's environment variables. No other module reads these variables."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class Settings:
     assets: Path | None = None
     """A directory with the programs, as created by setup-envtest."""
     programs: Mapping[str, Path] = field(default_factory=dict)
-    """The paths of single programs."""
+    """The paths of individual programs, by program name."""
     use_existing_cluster: bool = False
     start_timeout: float = START_SECONDS
     """Seconds that each server may take to become ready."""
@@ -65,7 +65,7 @@ class Settings:
 
 
 def variable(program: str) -> str:
-    """The environment variable for the path of a program, such as ``TEST_ASSET_KUBE_APISERVER``."""
+    """Return the environment variable that holds the path of a program, such as ``TEST_ASSET_KUBE_APISERVER``."""
     return "TEST_ASSET_" + program.upper().replace("-", "_")
 
 

@@ -1,13 +1,19 @@
-"""Runs one server as a child process, and kills it when the process that started it exits. Used by `process.Server`.
+"""The supervisor process: runs one server as its child, and kills the server when the supervisor's parent exits.
 
-``python supervisor.py PARENT FOLDER COMMAND...``: PARENT is the id of the process to watch. When it exits, even by
-SIGKILL, the kernel closes the pipe on our standard input and marks our pidfd as readable, and we kill COMMAND. (The
-pidfd is needed because a forked child of PARENT keeps the pipe open.) If this process is killed itself, the kernel
-kills COMMAND. FOLDER is removed when PARENT exits without stopping us; it may be empty.
+`process.Server` starts the supervisor as ``python supervisor.py PARENT FOLDER COMMAND...``.
 
-Each byte on standard input is the number of a signal for COMMAND. Sending signals from its parent avoids hitting
-another process with a reused id. The first line on standard output is the process id of COMMAND; our exit status is
-that of COMMAND. This module imports little, so that it starts in about 20 ms.
+PARENT is the id of the process to watch. When that process exits, even by SIGKILL, the kernel closes the pipe on the
+supervisor's standard input and marks the supervisor's pidfd for PARENT as readable. The supervisor then kills COMMAND.
+The pipe alone is not enough, because a forked child of PARENT keeps the pipe open. If the supervisor itself is killed,
+the kernel kills COMMAND.
+
+FOLDER is removed if PARENT exits without having stopped the server. If FOLDER is an empty string, nothing is removed.
+
+Each byte on standard input is the number of a signal to send to COMMAND. The supervisor sends the signals because it is
+the parent of COMMAND, and so cannot accidentally signal another process that has reused the id. The first line on
+standard output is the process id of COMMAND. The supervisor exits with the exit status of COMMAND.
+
+This module has few imports, so that it starts in about 20 ms.
 """
 
 from __future__ import annotations
@@ -28,7 +34,7 @@ def main(parent: int, directory: str, command: list[str]) -> int:
     ended_read, ended_write = os.pipe()
     signal.set_wakeup_fd(_nonblocking(ended_write))
     signal.signal(signal.SIGCHLD, lambda *_: None)
-    signal.pthread_sigmask(signal.SIG_SETMASK, [])  # the signals that PARENT has blocked are inherited
+    signal.pthread_sigmask(signal.SIG_SETMASK, [])  # unblock all signals, because the signal mask comes from PARENT
     lost = _watch_parent(parent)
     process = _start(command)
     os.write(1, b"%d\n" % process.pid)
@@ -48,10 +54,10 @@ def _nonblocking(descriptor: int) -> int:
 
 
 def _watch_parent(parent: int) -> int:
-    """Return a descriptor that becomes readable when `parent` exits. Exit if it already has."""
-    # Some builds of Python, such as that of conda-forge, lack os.pidfd_open.
+    """Return a descriptor that becomes readable when `parent` exits. Exit if `parent` has already exited."""
+    # Make the system call directly, because some builds of Python, such as conda-forge's, lack os.pidfd_open.
     descriptor: int = ctypes.CDLL(None, use_errno=True).syscall(_PIDFD_OPEN, parent, 0)
-    if os.getppid() != parent:  # it has exited, and another process may have its id
+    if os.getppid() != parent:  # the parent has exited, and another process may have reused its id
         sys.exit(1)
     if descriptor < 0:
         sys.exit(f"cannot watch process {parent}: {os.strerror(ctypes.get_errno())}")
@@ -71,7 +77,7 @@ def _start(command: list[str]) -> subprocess.Popen[bytes]:
 
 
 def _forward_signals(process: subprocess.Popen[bytes], ended: int, lost: int) -> bool:
-    """Forward signals until the command exits (returns False) or the parent does (returns True)."""
+    """Forward signals to the command until it or the parent exits. Return True if the parent has exited."""
     poll = select.poll()
     for descriptor in (0, ended, lost):
         poll.register(descriptor, select.POLLIN)

@@ -1,6 +1,7 @@
 """Users with limited permissions: service accounts, each with a token, a role and a binding.
 
-Unlike entries in the API server's token file, service accounts need no restart, and work on any cluster.
+Service accounts are used instead of entries in the API server's token file, because adding a service account does not
+require a restart of the API server, and works on any cluster.
 """
 
 from __future__ import annotations
@@ -46,7 +47,10 @@ def create_user(
     namespace: str | None,
     timeout: float,
 ) -> User:
-    """Create a user, and wait until its rules apply. Raises AlreadyExistsError, ServerStartError."""
+    """Create a user, and wait until its rules are in effect.
+
+    Raises AlreadyExistsError if the name is taken, and ServerStartError after `timeout` seconds.
+    """
     home = namespace or "default"
     account = {"name": name, "namespace": home}
     admin.resource("v1", "ServiceAccount").create({"metadata": account})
@@ -63,7 +67,7 @@ def create_user(
 
 
 def delete_user(admin: Client, user: User) -> None:
-    """Delete the objects created by `create_user`, as far as they still exist."""
+    """Delete the objects that `create_user` has created for a user, skipping any that no longer exist."""
     home, name = user.name.split(":")[-2:]
     cluster_wide = _cluster_wide_name(name, home)
     for kind in ("RoleBinding", "Role"):
@@ -104,7 +108,7 @@ def _token(admin: Client, home: str, name: str) -> str:
 
 
 def _attributes(rule: Rule, namespace: str | None) -> dict[str, Any]:
-    """The attributes of a request that the rule allows."""
+    """Return the access review attributes of one request that the rule allows."""
     verb = rule["verbs"][0]
     if "nonResourceURLs" in rule:
         return {"nonResourceAttributes": {"verb": verb, "path": rule["nonResourceURLs"][0]}}
@@ -115,7 +119,10 @@ def _attributes(rule: Rule, namespace: str | None) -> dict[str, Any]:
 
 
 def _may(client: Client, attributes: Mapping[str, Any]) -> bool:
-    """Ask the API server whether the user may do this. Its caches need a moment after new roles and accounts."""
+    """Ask the API server whether the client's user may send a request with these attributes.
+
+    The answer may be False at first, because new roles and service accounts take a moment to reach the server's caches.
+    """
     review = {"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectAccessReview", "spec": attributes}
     path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
     headers = {"Content-Type": "application/json"}

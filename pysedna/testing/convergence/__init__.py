@@ -1,11 +1,21 @@
-"""`assert_converges`: plays a scenario under faults, and compares the outcomes.
+"""The implementation of `assert_converges`, which plays a scenario under faults and compares the outcomes.
 
-The idea is that of Sieve (Sun et al., OSDI 2022). From the top:
+The approach follows Sieve (Sun et al., OSDI 2022). The modules of this package share these terms:
 
-- `check` is the entry; `explorer` writes scenarios with the values from `edits`; `search` chooses the runs.
-- `judge` compares a run with one without faults, by the `states` and the `survey` after each step.
-  `history` tells which differences are records of the past.
-- `simulation` plays one run of a `process` in a `world`, with `workloads` and `outside` systems. It reads the
-  exceptions that are `logged`.
-- `scenario` and `coverage` have the data.
+- A *scenario* is a list of *steps*. Each step changes the cluster as a user would, or lets time pass.
+- A *run* is one execution of a scenario, with or without injected *faults*, such as a crash or a lagging cache.
+- A *reference* is a run without faults. Runs with faults are compared with the reference for their scenario.
+- The *title* of an object is the string "Kind/namespace/name".
+- A *move* is one round of changes by the cluster's own controllers, such as creating the pods of a Deployment.
+- An *outside system* is a system other than the cluster that the controllers change, such as a cloud API.
+
+The modules, from the highest level to the lowest:
+
+- `check` is the entry point. `explorer` generates scenarios, using field values from `edits`. `search` chooses which
+  runs to play.
+- `judge` compares a run with its reference, using the data that `states` and `survey` collect after each step.
+  `history` decides which differences merely record past events.
+- `simulation` plays one run. `process` holds the controllers of that run, and `world` holds its cluster. `outside`
+  intercepts calls to outside systems, and `logged` intercepts logged exceptions.
+- `scenario` and `coverage` define the data types.
 """

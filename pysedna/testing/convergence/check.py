@@ -1,4 +1,4 @@
-"""`assert_converges`: checks its arguments, and chooses the scenarios."""
+"""The entry point `assert_converges`, which validates its arguments and chooses the scenarios to play."""
 
 from __future__ import annotations
 
@@ -51,11 +51,15 @@ def assert_converges(
 ) -> Coverage:
     """Check that controllers reach the same state despite edits, crashes, failed writes and stale caches.
 
-    Creates, edits and deletes an example object without faults, and then once for each fault at each point. After each
-    step the controllers must come to rest in the same state, and destroy nothing on the way. Prints and returns what
-    was covered, and warns (`ConvergenceWarning`) of children that never appeared or never became ready, and of what may
-    be legitimate history.
-    Needs the extra ``localcluster``. While it runs, `time.time` and `datetime.now` are simulated in the whole process.
+    The check creates, edits and deletes an example object, first without faults. It then repeats these steps once for
+    each fault at each point where the fault can occur. After each step, the controllers must converge to the same state
+    as without faults, and must not destroy anything along the way.
+
+    The function prints and returns a summary of what was covered. It issues a `ConvergenceWarning` for children that
+    never appeared or never became ready, and for differences that may be legitimate records of past events.
+
+    The ``localcluster`` extra must be installed. While the check runs, `time.time` and `datetime.now` return simulated
+    time in the whole process.
 
     >>> def setup(manager):
     ...     def reconcile(app, context):
@@ -66,35 +70,44 @@ def assert_converges(
     assert_converges passed ...
     ['spec.color']
 
-    :param setup: adds the controllers to a manager; called again after each crash, as are its lifespans. Tasks and
-        other runnables are not started
-    :param scenario: a valid object, as a dict or a model. Or a list of steps: functions that change the cluster
-        through the client they get, and `timedelta` values that move the clock ahead
-    :param objects: what the cluster contains at the start, as for `FakeClient`. With an example, these are deleted
-        and edited too
-    :param kinds: custom kinds as for `FakeClient`, besides those that the controllers watch, and the `CRD` or `CRDS`
-        of the module that defines `setup`
-    :param others: functions that play other controllers. They get a client, and are called until they change nothing
-    :param workloads: run Deployments, StatefulSets, DaemonSets, Jobs and Pods; False if the steps write their status
-    :param invariant: called with a client after each write of a controller; fails by raising, or by returning a
-        false value other than None
-    :param external: returns the state of an outside system as plain data, which is checked like the cluster's
-    :param reset: called before each run, to put the outside system back into its initial state
-    :param services: objects, classes or modules through which the controllers reach outside systems. Calls of their
-        public functions fail like writes, with ConnectionError before the call and TimeoutError after it
-    :param lifespans: stand-ins: the value for each lifespan that is not to run
-    :param ignore: kinds and fields that may differ or remain, such as "App.status.restarts"; ``*`` matches anything
-    :param skip: faults and checks to leave out, as a report names them, such as ``"delete-child:*:Pod/*"`` or
-        ``"edit:spec.version"``
-    :param quiet: simulated seconds without a change that count as rest; later timers are not waited for
-    :param budget: writes and reconciles after which no run is begun; a thousand take one or two seconds. It is not in
-        seconds, so that every machine plays the same runs
-    :param combinations: how many further runs Hypothesis plays with several faults each; it must be installed
-    :param replay: the run from a report. Only that one is checked, and only that one logs
-    :param rbac: check the requests of all runs against `pysedna.controller.Manager.permissions`
-    :raises AssertionError: a check failed; the message tells how
-    :raises ValueError: there is no step or controller, an argument is out of range or names nothing, or the outside
-        system is not reset
+    :param setup: a function that adds the controllers to a manager. After each simulated crash, this function and the
+        lifespans that it adds run again. Tasks and other runnables are not started.
+    :param scenario: either a valid example object, as a dict or a model, or a list of steps. A step is a function that
+        receives a client and changes the cluster, or a `timedelta` that advances the clock.
+    :param objects: the objects that the cluster contains at the start, as for `FakeClient`. If `scenario` is an example
+        object, the check also deletes and edits these objects.
+    :param kinds: additional custom kinds, as for `FakeClient`. You need not list the kinds that the controllers watch,
+        or the kinds in the variable `CRD` or `CRDS` of the module that defines `setup`.
+    :param others: functions that simulate other controllers. They receive a client, and are called repeatedly until
+        they make no more changes.
+    :param workloads: whether to simulate Deployments, StatefulSets, DaemonSets, Jobs and Pods. Pass False if your steps
+        write the status of these objects themselves.
+    :param invariant: a function that is called with a client after each write by a controller. The check fails if the
+        function raises an exception or returns a false value other than None.
+    :param external: a function that returns the state of a system outside the cluster as plain data. This state is
+        checked in the same way as the state of the cluster.
+    :param reset: a function that is called before each run to put the outside system back into its initial state.
+    :param services: objects, classes or modules through which the controllers reach outside systems. Faults are
+        injected into calls of their public functions as they are into writes: the controller gets a ConnectionError
+        before the function has run, or a TimeoutError after it has run.
+    :param lifespans: replacement values for lifespans. A lifespan that is listed here does not run, and the controllers
+        get the given value instead.
+    :param ignore: kinds and fields that may differ between runs or remain after a deletion, such as
+        "App.status.restarts". The wildcard ``*`` matches anything.
+    :param skip: faults and checks to leave out, by the names that a failure report uses, such as
+        ``"delete-child:*:Pod/*"`` or ``"edit:spec.version"``.
+    :param quiet: the controllers count as converged when nothing has changed for this many simulated seconds. The check
+        does not wait for timers that are due later.
+    :param budget: the total number of writes and reconciles after which no new run is started. A budget of 1000 takes
+        one or two seconds. The budget is not measured in seconds, so that every machine plays the same runs.
+    :param combinations: the number of additional runs, each with several faults that Hypothesis chooses. Hypothesis
+        must be installed to use this option.
+    :param replay: the identifier of a run, copied from a failure report. Only this run is checked, and only this run
+        writes log messages.
+    :param rbac: whether to check the requests of all runs against `pysedna.controller.Manager.permissions`.
+    :raises AssertionError: if a check failed. The message describes the failure.
+    :raises ValueError: if there are no steps or no controllers, if an argument is out of range or refers to something
+        that does not exist, or if the outside system is not reset between runs.
     """
     __tracebackhide__ = True
     with needs_extra("localcluster", "assert_converges"):
@@ -139,7 +152,7 @@ def assert_converges(
         *_of_history(search),
         *(() if search.skips("unreached") else _unreached(search, manager, shared)),
     ):
-        warnings.warn(text, ConvergenceWarning, stacklevel=3)  # above this function and `checked`
+        warnings.warn(text, ConvergenceWarning, stacklevel=3)  # skip the frames of this function and of `checked`
     print(search.coverage)
     return search.coverage
 
@@ -147,7 +160,7 @@ def assert_converges(
 def _references(
     search: Search, scenario: Scenario, manager: Manager, example: object, only: str | None = None
 ) -> Iterator[Reference]:
-    """Play and judge the runs without faults, and yield those into which faults are to be injected."""
+    """Play and check the runs without faults, and yield the runs that should be repeated with faults."""
     from pysedna.testing.convergence.explorer import Explorer
 
     if example is None:
@@ -186,7 +199,10 @@ def _example_and_schema(example: object, manager: Manager) -> tuple[dict[str, An
 
 
 def _inputs(objects: Sequence[object], example: Json, manager: Manager) -> Iterator[tuple[Json, Json]]:
-    """Yield the objects that can change, with their schemas. A CRD or namespace would take others with it."""
+    """Yield the initial objects that the check may edit and delete, each with its schema.
+
+    All CRDs are left out, as are namespaces that are in use, because deleting them would delete other objects too.
+    """
     manifests = [*map(to_json, objects)]
     namespaces = {obj["metadata"].get("namespace") for obj in (example, *manifests)}
     for obj in manifests:

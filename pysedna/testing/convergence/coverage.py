@@ -1,4 +1,4 @@
-"""`Coverage`: what a call of `assert_converges` that has passed has tried, and what it has not."""
+"""The summary of what a successful call of `assert_converges` has tested, and what it has left out."""
 
 from __future__ import annotations
 
@@ -8,25 +8,26 @@ from collections.abc import Collection
 from dataclasses import dataclass, field
 
 SUMMARY = re.compile(r"^assert_converges passed .*(?:\n  .*)*", re.MULTILINE)
-"""Finds a printed `Coverage`."""
+"""Matches the printed form of a `Coverage` in captured output."""
 _NAMED = 8
 
 
 class ConvergenceWarning(UserWarning):
-    """`assert_converges` has passed, but has not reached a part of the controller, or has met a known trap."""
+    """Warns that `assert_converges` passed, but did not reach a part of the controller or found a known pitfall."""
 
 
 @dataclass
 class Coverage:
-    """What `assert_converges` has tried. `str` gives a summary of a few lines.
+    """What `assert_converges` has tested. Call `str` on the object for a short summary.
 
-    :param runs: all runs, with and without faults
-    :param faults: the runs with faults, by the name of the fault
-    :param fields: the fields that were edited, such as "spec.replicas"
-    :param refused: by field, the error for a value that was not accepted. Only the way back from it was checked.
-        If the example itself fails, its error is under "the example" instead
-    :param fields_left_out: those for which no value was found, or the budget did not suffice
-    :param faults_left_out: the number of runs for which the budget did not suffice
+    :param runs: the total number of runs, with and without faults.
+    :param faults: the number of runs with faults, by the name of the fault.
+    :param fields: the fields that were edited, such as "spec.replicas".
+    :param refused: for each field with a value that was rejected, the error message. For such a value, the only check
+        is that the controller recovers when the edit is reverted. If the example itself is rejected, its error is
+        stored under the key "the example" instead.
+    :param fields_left_out: the fields that were not edited, because no other value was found or the budget ran out.
+    :param faults_left_out: the number of runs with faults that were not played because the budget ran out.
     """
 
     runs: int = 0

@@ -1,7 +1,7 @@
-"""The fields of an example object, and other values for each. Pure.
+"""Lists the fields of an example object, and generates alternative values for each field. All functions are pure.
 
-The values are plain and close to those of the example: arbitrary ones mostly test how a controller refuses nonsense.
-Where there is no schema, the example stands in for it.
+The generated values are ordinary and close to the example's values, because arbitrary values would mostly test how a
+controller rejects nonsense. For fields without a schema, the structure and types are inferred from the example.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from pysedna.testing.apiserver.registry.schema import INT_OR_STRING, PRESERVE, S
 ABSENT: Any = ...
 TEXTS = ("alpha", "1", "1.0.0", "10s", "1Gi", "https://example.com", "0 0 * * *", "2026-01-01T00:00:00Z")
 _NOT_EDITED = ("apiVersion", "kind", "metadata", "status")
-_DEPTH = 3  # levels of fields that the example does not have
+_DEPTH = 3  # how many levels to descend into fields that the schema declares but the example does not have
 _TRIES = 3
 _TYPES = {bool: "boolean", int: "integer", float: "number", str: "string", list: "array", dict: "object"}
 
@@ -26,7 +26,7 @@ Path = tuple[str | int, ...]
 
 
 class EditedField(NamedTuple):
-    """A place in an object. `missing` counts the levels of its path that the object lacks."""
+    """A field that can be edited. `missing` is the number of elements of `path` that do not exist in the object."""
 
     path: Path
     schema: Json
@@ -41,12 +41,16 @@ class EditedField(NamedTuple):
 
     @property
     def current(self) -> Any:
-        """The value or else the default; None if there is neither."""
+        """The field's value, or its default if it is absent, or None if it has no default either."""
         return self.schema.get("default") if self.value is ABSENT else self.value
 
 
 def fields(obj: Json, schema: Json) -> Iterator[EditedField]:
-    """Yield the fields of the spec and its like: those that `obj` has or could have, and then the deeper ones."""
+    """Yield the editable fields of `obj`, which are all fields other than apiVersion, kind, metadata and status.
+
+    Fields that the object has come first. Fields that only the schema declares follow, ordered by how many levels of
+    their path are missing from the object.
+    """
     roots = [field for field in _parts(EditedField((), schema, obj, False, 0)) if field.path[0] not in _NOT_EDITED]
     queues: list[deque[EditedField]] = [deque(roots), *(deque() for _ in range(_DEPTH))]
     for queue in queues:
@@ -79,9 +83,11 @@ def _parts(field: EditedField) -> Iterator[EditedField]:
 
 
 def changes(field: EditedField, texts: Sequence[str] = ()) -> list[list[Any]]:
-    """Return the ways to change a field. Each is a list of values, of which the first that is accepted will do.
+    """Return the ways to change a field, such as increasing it or removing it.
 
-    :param texts: the only strings to use for new values
+    Each way is a list of alternative values. The caller only needs the first alternative that is accepted.
+
+    :param texts: if given, new string values are taken only from this list.
     """
     ways = _changes(field.schema, field.current, field.name, texts)
     removal = [[ABSENT]] if field.optional and field.value not in (ABSENT, field.schema.get("default", ABSENT)) else []
@@ -96,7 +102,7 @@ def _changes(schema: Json, value: Any, name: str, texts: Sequence[str]) -> list[
     if isinstance(value, bool):
         return [[not value]]
     if isinstance(value, int | float):
-        lowest = schema.get("minimum", 1 if value > 0 else 0)  # 0 is often nonsense, unless the schema names it
+        lowest = schema.get("minimum", 1 if value > 0 else 0)  # 0 often makes no sense, unless it is the stated minimum
         nearby = dict.fromkeys([value + 1, value - 1, *([0] if lowest == 0 else [])])
         return [_valid(schema, [each]) for each in nearby if each != value and each >= min(lowest, value)]
     if isinstance(value, str):
@@ -114,7 +120,7 @@ def _changes(schema: Json, value: Any, name: str, texts: Sequence[str]) -> list[
 
 
 def _next_text(text: str) -> str:
-    """Return "shop:2" for "shop:1", and "2Gi" for "1Gi"."""
+    """Increment the last number in a text, so that "shop:1" becomes "shop:2" and "1Gi" becomes "2Gi"."""
     raised, count = re.subn(r"\d+(?=\D*$)", lambda number: str(int(number[0]) + 1), text)
     return raised if count else f"{text}2"
 
@@ -125,7 +131,7 @@ def _siblings(item: Any) -> Iterator[Any]:
 
 
 def _samples(schema: Json, name: str, texts: Sequence[str] = (), taken: Sequence[str] = ()) -> list[Any]:
-    """Return a few small values. `taken` are keys that a map has already."""
+    """Return a few small values for a schema. For a map, the keys in `taken` already exist and are not used."""
     if "enum" in schema:
         return [each for each in schema["enum"] if each is not None]
     if "properties" in schema:
@@ -156,7 +162,7 @@ def _valid(schema: Json, values: Sequence[Any]) -> list[Any]:
 
 
 def put(obj: Any, schema: Json, path: Path, value: Any) -> Any:
-    """Return a copy of `obj` with `value` at `path`. Objects on the way are made with their required fields."""
+    """Return a copy of `obj` with `value` at `path`. Missing parent objects are created with their required fields."""
     if not path:
         return value
     key = path[0]
@@ -170,7 +176,7 @@ def put(obj: Any, schema: Json, path: Path, value: Any) -> Any:
 
 
 def with_string_data(obj: Json) -> Json:
-    """Return a Secret with its text in `stringData`, where it can be edited. Other objects stay as they are."""
+    """Return a Secret with its data decoded into `stringData` for editing. Other objects are returned unchanged."""
     if obj["kind"] != "Secret" or not obj.get("data"):
         return obj
     try:
@@ -181,7 +187,7 @@ def with_string_data(obj: Json) -> Json:
 
 
 def texts_in(value: Any) -> set[str]:
-    """Return all strings among the values."""
+    """Return all strings that occur in a nested value, not including dict keys."""
     if isinstance(value, dict | list):
         return set().union(*map(texts_in, value.values() if isinstance(value, dict) else value))
     return {value} if isinstance(value, str) else set()

@@ -1,6 +1,9 @@
-"""`Explorer`: writes the scenarios for an example object, and checks that an edit leads where a creation does.
+"""Generates scenarios from an example object, and checks that the result does not depend on earlier specs.
 
-The idea is that of Acto (Gu et al., SOSP 2023).
+Editing an object must lead to the same state as creating the object directly with the edited spec. The approach follows
+Acto (Gu et al., SOSP 2023).
+
+An *input* is one of the initial `objects` that were passed to `assert_converges`, such as a Secret.
 """
 
 from __future__ import annotations
@@ -21,9 +24,10 @@ from pysedna.testing.convergence.scenario import Fault, Scenario, ScenarioRun, S
 from pysedna.testing.convergence.search import Reference, Search
 from pysedna.testing.fake.client import FakeClient
 
-_REFUSALS = (InvalidError, BadRequestError, NotFoundError, KindNotFoundError, ValueError)  # of a value that we made up
-_LONG_NAME = 64  # too long for the value of a label
-_SHOWN = 160  # characters of a value or an error
+# The exceptions with which a controller may reject a value that we generated.
+_REJECTIONS = (InvalidError, BadRequestError, NotFoundError, KindNotFoundError, ValueError)
+_LONG_NAME = 64  # a name of this length is too long to be used as a label value
+_SHOWN = 160  # the maximum number of characters of a value or an error in a report
 _BLOCKED_ROLLBACK = (
     "{} blocks its StatefulSet although the spec that kept it from starting has been taken back. This is a trap of "
     "Kubernetes (https://github.com/kubernetes/kubernetes/issues/67250): by default, an outdated pod is replaced only "
@@ -33,21 +37,26 @@ _BLOCKED_ROLLBACK_ADVICE = 'If users are expected to delete the pod by hand, pas
 
 
 class Case(NamedTuple):
-    """A scenario, with the object whose creation should lead to the same state as each step; None for no such check."""
+    """A generated scenario, and the states that its steps should lead to.
+
+    `equivalents` has one entry per step: an object whose direct creation should lead to the same state as the step, or
+    None if the step is not checked in this way.
+    """
 
     scenario: Scenario
     equivalents: tuple[Json | None, ...]
 
     @property
     def is_ordinary(self) -> bool:
-        """Whether all its specs are good ones. Only then are faults injected."""
+        """Whether all specs in the scenario are expected to work. Faults are only injected into such scenarios."""
         return not self.scenario.tolerated
 
 
 class Explorer:
-    """`inputs` are the `objects`. Each comes with the schema of its kind, which may be empty, as does the example.
+    """Generates and checks the scenarios for one example object.
 
-    The methods raise AssertionError.
+    `schema` is the schema of the example's kind. `inputs` are the initial objects, each paired with the schema of its
+    kind. Any schema may be empty. The methods raise AssertionError if a check fails.
     """
 
     def __init__(
@@ -59,9 +68,10 @@ class Explorer:
         self._counts: Counter[str] = Counter()
 
     def cases(self) -> Iterator[Case]:
-        """Yield the life of the example, and then edits while half of the budget is left.
+        """Yield the "life" scenario, and then scenarios that edit fields, until half of the budget is spent.
 
-        Each field is edited in the example, and again when all options are set, since some matter only together.
+        The "life" scenario creates the example, deletes it, and creates it again. Each field is edited twice: in the
+        example itself, and in a copy with all optional fields set, because some fields only matter in combination.
         """
         example = self._example
         steps = [self._create(example), _delete("delete", example), self._create(example)]
@@ -81,22 +91,25 @@ class Explorer:
             yield from self._edit(full, field) if not field.missing else ()
 
     def check(self, case: Case) -> Reference | None:
-        """Play and judge a case without faults. Return None if the server refuses one of its edits."""
+        """Play a case without faults and check the result. Return None if the server rejects one of its edits."""
         search, run = self._search, self._search.play(case.scenario)
-        if run.has_failed_step and case.scenario.name.startswith("edit:"):  # such as that of an immutable field
+        # The server rejects an edit if, for example, the field is immutable.
+        if run.has_failed_step and case.scenario.name.startswith("edit:"):
             error = run.violation and run.violation.__cause__
             search.coverage.refused.setdefault(case.scenario.name.split(":")[1], str(error)[:_SHOWN])
             return None
         reference = search.accept(run)
         if case.scenario.name == "life":
-            search.calibrate(reference)  # at once, to see whether runs are repeatable at all
-            start, _, deleted = run.step_records[:3]  # the example may leave records in other objects
+            search.calibrate(reference)  # calibrate right away, to find out whether runs are repeatable at all
+            # Fields of other objects that still differ after the example is deleted may record past events.
+            start, _, deleted = run.step_records[:3]
             history.without_records(start, deleted, search.records, earlier=start)
         for error in () if run.step_records[1].errors else run.step_records[-1].errors:
             text = f"a spec that was accepted at first fails with {describe_exception(error)}"
             if not case.is_ordinary:
                 self._warn(run, text)
-            # A controller may refuse to go back, as to a smaller volume, but not merely because time has passed.
+            # A controller may reject a return to the earlier spec, for example to a smaller volume. But it must not
+            # reject the earlier spec merely because time has passed.
             elif not search.play(replace(case.scenario, idles=False)).step_records[-1].errors:
                 raise report(run, Problem(len(case.equivalents), f"{text}, but only if time passes between the steps"))
         for step, obj in enumerate(case.equivalents, start=1):
@@ -106,11 +119,13 @@ class Explorer:
             for pod, unschedulable in step_record.blocking.items():
                 if unschedulable:
                     raise report(run, Problem(step, _BLOCKED_ROLLBACK.format(pod)), _BLOCKED_ROLLBACK_ADVICE)
-                # A wrong image would fail nearly every controller that has a StatefulSet.
+                # The pod is blocked for another reason, such as a wrong image. Only warn, because a failure here would
+                # affect nearly every controller that creates a StatefulSet.
                 search.warnings.setdefault("rollback", f"{_BLOCKED_ROLLBACK.format(pod)} {_BLOCKED_ROLLBACK_ADVICE}")
                 return reference
             optional = set(step_record.kept)
-            if case.scenario.name != "life" and obj == case.equivalents[-1]:  # what has run need not run again
+            # After an edit is reverted, Jobs and pods that have already finished need not run again.
+            if case.scenario.name != "life" and obj == case.equivalents[-1]:
                 optional |= {name for name in run.step_records[1].kept if name.startswith(("Job/", "Pod/"))}
             if difference(created.run.step_records[1], step_record, optional):
                 search.calibrate(created)
@@ -153,7 +168,7 @@ class Explorer:
             coverage.fields_left_out.append(name)
 
     def _references(self, field: edits.EditedField) -> list[Any]:
-        """Return values that name one of the inputs, in case the controller refuses a made-up name."""
+        """Return field values that refer to an input by name, for controllers that reject a made-up name."""
         names = sorted({_key(obj).name for obj, _ in self._inputs} - edits.texts_in(field.current))
         ways = edits.changes(field, names) if names else []
         return [value for way in ways for value in way if edits.texts_in(value) & {*names}]
@@ -161,16 +176,16 @@ class Explorer:
     def _choose(
         self, base: Json, field: edits.EditedField, candidates: list[tuple[Any, Json]]
     ) -> tuple[Any, Json, ScenarioRun] | None:
-        """Return the first candidate that the controller accepts, or else the first that the server does."""
-        refused = None
+        """Return the first candidate that the controller accepts, or else the first that the API server accepts."""
+        rejected = None
         for value, edited in candidates:
             if (created := self._create_directly(edited, field.name)) is None:
                 continue
             if not created.run.step_records[1].errors:
                 return value, edited, created.run
-            refused = refused or (value, edited, created.run)
-        if refused is not None:
-            _, edited, run = refused
+            rejected = rejected or (value, edited, created.run)
+        if rejected is not None:
+            _, edited, run = rejected
             error = run.step_records[1].errors[0]
             has_invented_text = (
                 edits.texts_in(edited) - edits.texts_in(base) - edits.texts_in(field.schema.get("enum", []))
@@ -182,8 +197,8 @@ class Explorer:
                 self._search.accept(self._search.play(replace(run.scenario, tolerated=())))
             if not has_invented_text and isinstance(error, InvalidError | BadRequestError):
                 self._warn(run, f"the server keeps refusing a write with {describe_exception(error)}")
-            self._note_refusal(field.name, describe_exception(error))
-        return refused
+            self._note_rejection(field.name, describe_exception(error))
+        return rejected
 
     def _edit_and_revert(
         self, base: Json, field: edits.EditedField, value: Any, edited: Json, *, is_good: bool
@@ -193,10 +208,14 @@ class Explorer:
         scenario = self._with(f"edit:{field.name}:{self._counts[field.name]}", steps)
         if is_good:
             return Case(scenario, (None, edited, base))
-        return Case(replace(scenario, tolerated=_REFUSALS), (None, None, base))
+        return Case(replace(scenario, tolerated=_REJECTIONS), (None, None, base))
 
     def _with_option(self, full: Json, field: edits.EditedField, edited: Json | None) -> Json:
-        """Return `full` with the value that `edited` has in `field`, if that sets an option and is accepted."""
+        """Return `full` with `field` set to its value in `edited`.
+
+        Return `full` unchanged if the field is already set there, if `edited` has no value for the field, or if the
+        combination is rejected.
+        """
         if (value := states.value_at(edited, field.path)) is None or states.value_at(full, field.path):
             return full
         candidate = edits.put(full, self._schema, field.path, value)
@@ -214,12 +233,12 @@ class Explorer:
         if not step_record.errors and len(step_record.unready) <= len(usual.unready):
             return
         reason = [*map(describe_exception, step_record.errors), *step_record.unready.values()][0]
-        # Most operators cannot handle every name, and their status says so. It is a mistake only if the CRD promises
-        # that this length works, or if the error is not a refusal.
+        # Most operators cannot handle very long names, and report this in the status. We only warn if the CRD promises
+        # that a name of this length works, or if the failure is something other than a rejection of the name.
         allowed = TerminalError if limit else (TerminalError, InvalidError)
-        is_refused = all(isinstance(error, allowed) for error in step_record.errors)
-        if is_refused and (step_record.errors or not limit):
-            self._note_refusal("metadata.name", f"{text} (crd() has max_name_length): {reason}")
+        is_rejected = all(isinstance(error, allowed) for error in step_record.errors)
+        if is_rejected and (step_record.errors or not limit):
+            self._note_rejection("metadata.name", f"{text} (crd() has max_name_length): {reason}")
         else:
             self._warn(created.run, f"{text}, the example fails ({reason[:_SHOWN]})")
 
@@ -229,18 +248,18 @@ class Explorer:
         advice = f' If that is intended, pass skip=["{name}"].' if name.startswith("edit:") else ""
         self._search.warnings.setdefault(name, f"{steps}: {text}.{advice}")
 
-    def _note_refusal(self, field: str, reason: str) -> None:
-        """A field is not to blame if the controller does not accept the example either."""
+    def _note_rejection(self, field: str, reason: str) -> None:
+        """Record that a value of a field was rejected. If the unedited example is rejected too, record that instead."""
         for error in self._run_of(self._example).step_records[1].errors[:1]:
             field, reason = "the example", describe_exception(error)
         self._search.coverage.refused.setdefault(field, reason[:_SHOWN])
 
     def _create_directly(self, obj: Json, field: str = "") -> Reference | None:
-        """Return the run that creates `obj`; None if the server refuses it."""
+        """Return the run that only creates `obj`, or None if the API server rejects the object."""
         if (text := json.dumps(obj, sort_keys=True)) not in self._created:
             self._counts[field] += 1
             name = f"edit:{field}:{self._counts[field]}" if field else "create"
-            run = self._search.play(replace(self._with(name, [self._create(obj)]), tolerated=_REFUSALS))
+            run = self._search.play(replace(self._with(name, [self._create(obj)]), tolerated=_REJECTIONS))
             self._created[text] = None if run.has_failed_step else self._search.accept(run)
         return self._created[text]
 
@@ -252,7 +271,7 @@ class Explorer:
     # Inputs
 
     def _change_inputs(self, base: Json, inputs: Sequence[tuple[Json, Json]], share: float) -> None:
-        """Delete and edit the inputs after `base` is created, until `share` of the budget is spent."""
+        """Play scenarios that create `base` and then delete or edit an input, until `share` of the budget is spent."""
         search, coverage = self._search, self._search.coverage
         for name, change, undo, tolerated in _input_changes(inputs):
             if search.skips(f"edit:{name}"):
@@ -268,9 +287,10 @@ class Explorer:
                 coverage.fields += {name} - {*coverage.fields}
 
     def _check_input(self, reference: Reference, base: Json, change: Step) -> None:
-        """Fail if only a restart makes the controller follow. Other differences cause warnings.
+        """Fail if the controller only notices a changed input after a restart.
 
-        A controller may use an input only once, and may keep its children while an input is missing.
+        Other differences only cause warnings, because a controller may legitimately read an input just once, or keep
+        its children while an input is missing.
         """
         search, run = self._search, reference.run
         for step in (2, 3):
@@ -311,9 +331,10 @@ class Explorer:
 def _input_changes(
     inputs: Sequence[tuple[Json, Json]],
 ) -> Iterator[tuple[str, Step, Step, tuple[type[Exception], ...]]]:
-    """Yield a name, a change, the step that takes it back, and the errors that may last in between.
+    """Yield a tuple for each change to an input: a name, a step, the reverse step, and the tolerated exceptions.
 
-    Nothing says what an object without a schema may contain, or whether an object may be missing.
+    Any exception is tolerated after deleting an input or editing an input without a schema. We cannot know whether the
+    input is allowed to be missing, or which values are valid without a schema.
     """
     for obj, _ in inputs:
         name = states.title(obj)
@@ -324,7 +345,7 @@ def _input_changes(
             name = f"{states.title(obj)}.{field.name}"
             for value, *_ in edits.changes(field):
                 change = _update(_title(name, value), edits.put(obj, schema, field.path, value))
-                yield name, change, _update("take that back", obj), _REFUSALS if schema else (Exception,)
+                yield name, change, _update("take that back", obj), _REJECTIONS if schema else (Exception,)
 
 
 def _title(name: str, value: Any) -> str:

@@ -1,7 +1,8 @@
-"""Tells a record of the past, such as `status.lastUpgrade`, from a value that is out of date. No I/O.
+"""Distinguishes fields that record past events, such as `status.lastUpgrade`, from fields that are out of date.
 
-Controllers keep records in the status of custom objects, in labels and in annotations. A value there is out of date if
-an edit should have changed it and has not. Any other difference may be a record, which only its author can know.
+This module calls a field that records past events a *record*. Controllers keep records in the status of custom objects,
+in labels and in annotations. If an edit should have changed such a field but did not, the field is out of date. Any
+other difference may be a record, but only the controller's author can know for sure. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from pysedna.testing.convergence import states
 from pysedna.testing.convergence.scenario import StepRecord
 
 Path = tuple[str, ...]
-"""A kind and the keys that lead to a field. The key of a condition is its type."""
+"""A kind, followed by the keys that lead to a field. A status condition is identified by its type."""
 
 _CONDITIONS = ("status", "conditions")
 _SECTIONS = (("status",), _CONDITIONS, ("metadata", "labels"), ("metadata", "annotations"))
@@ -24,20 +25,20 @@ _OF_THE_PRESENT = (("status", "phase"), ("status", "state"), ("status", "observe
 def without_records(
     expected: StepRecord, actual: StepRecord, records: set[Path], earlier: StepRecord | None = None
 ) -> states.State:
-    """Return the state of `actual`, with the values of `expected` in the fields that record the past.
+    """Return the state of `actual`, with each field that records past events replaced by its value in `expected`.
 
-    :param records: the fields that are known to do so
-    :param earlier: the state before an edit. If it is given, further fields are found and added to `records`
+    :param records: the fields that are already known to record past events.
+    :param earlier: the state before an edit. If it is given, newly detected fields are added to `records`.
     """
-    wanted, before = dict(expected.state or ()), dict((earlier and earlier.state) or ())
+    desired, before = dict(expected.state or ()), dict((earlier and earlier.state) or ())
 
     def is_record(name: str, keys: Path, usual: Any, value: Any) -> bool:
-        path = (wanted[name]["kind"], *keys)
+        path = (desired[name]["kind"], *keys)
         if states.DELETED_UID in str(value) and (name in actual.kept or path[0] == "PersistentVolumeClaim"):
-            return True  # it has outlived the owner that it names
+            return True  # the object was kept, and still contains the UID of its deleted owner
         if any(path[: len(known)] == known for known in records):
             return True
-        if not _may_be_record(wanted[name], keys, usual):
+        if not _may_be_record(desired[name], keys, usual):
             return False
         if keys[-1].lower().endswith("generation") and keys[-1] != "observedGeneration" and None not in (usual, value):
             return True
@@ -56,8 +57,8 @@ def without_records(
         return ([*fields.values()] if keys == _CONDITIONS else fields) or None
 
     return [
-        (name, align(name, wanted[name], content))
-        if name in wanted and name != states.EXTERNAL and not name.endswith("*") and wanted[name] != content
+        (name, align(name, desired[name], content))
+        if name in desired and name != states.EXTERNAL and not name.endswith("*") and desired[name] != content
         else (name, content)
         for name, content in actual.state or ()
     ]
@@ -65,7 +66,7 @@ def without_records(
 
 def _may_be_record(obj: Any, keys: Path, usual: Any) -> bool:
     if keys[:2] == _CONDITIONS and usual is not None and keys[3:] in ((), ("status",)):
-        return False  # a condition that is usually there is missing, or says the opposite
+        return False  # an expected condition that is missing or has a different status is a real difference
     if keys[0] == "status":
         return keys not in _OF_THE_PRESENT and (obj["apiVersion"], obj["kind"]) not in BUILT_IN
     return keys[:2] in _SECTIONS
@@ -83,5 +84,5 @@ def _field(section: Any, key: str) -> Any:
 
 
 def pattern(path: Path) -> str:
-    """Return the entry of `ignore` for a field. It cannot name the type of a condition."""
+    """Return the `ignore` pattern for a field. A condition's type is left out, because patterns cannot express it."""
     return ".".join(path[:3] + path[4:] if path[1:3] == _CONDITIONS else path)

@@ -1,4 +1,4 @@
-"""Compares a run with one without faults, and writes the report. Pure."""
+"""Compares a run with the run without faults, and formats the failure report. All functions are pure."""
 
 from __future__ import annotations
 
@@ -12,13 +12,15 @@ from typing import NamedTuple
 from pysedna.testing.convergence import history, states
 from pysedna.testing.convergence.scenario import ScenarioRun, StepRecord
 
-_CONTEXT = 8  # lines of a log around a fault, and at both ends of a step
-_DISTURBANCES = ("recreate", "delete-child", "edit-child")  # a controller may have to replace things after these
-_SHORT_FAULTS = {"crash", "overtake", "refused", "lost-response", "conflict"}  # they touch no pod and hide no step
+_CONTEXT = 8  # the number of trace lines that a report shows around a fault, and at both ends of a step
+# After these faults, a controller may legitimately have to replace objects.
+_DISTURBANCES = ("recreate", "delete-child", "edit-child")
+# These faults do not touch any pod, and do not hide a step from the controller.
+_SHORT_FAULTS = {"crash", "overtake", "refused", "lost-response", "conflict"}
 
 
 class Problem(NamedTuple):
-    """What is wrong after a step. The text follows the word "Now"."""
+    """A description of what is wrong after a step. The report prints `text` after the word "Now"."""
 
     step: int
     text: str
@@ -30,19 +32,22 @@ def problem_of(
     random: Collection[states.Place] = (),
     records: Collection[history.Path] = (),
 ) -> Problem | None:
-    """Return the first way in which `run` is worse than `reference`.
+    """Return the first problem that `run` has in comparison with `reference`, or None if there is no problem.
 
-    :param random: the places of generated values
-    :param records: the fields that record the past
+    :param random: the locations of randomly generated values.
+    :param records: the fields that record past events, and are not compared.
     """
     names = {fault.name for fault in run.faults}
     has_other_history = any(fault.extended or fault.name == "recreate" for fault in run.faults)
     for step, (step_record, expected) in enumerate(zip(run.step_records, reference.step_records, strict=False)):
         if step and run.step_records[step - 1].state is None and step_record.inputs != expected.inputs:
-            return None  # the step depends on work that the fault has put off, so this is another scenario
+            # The step made different changes because the fault delayed work that the step depends on. From here on,
+            # the two runs cannot be compared.
+            return None
         if step_record.state is None or expected.state is None:
             continue
-        if step_record.is_orphaned:  # the run has checked the children, so what remains is that the owner goes away
+        # The simulation has already checked the orphaned children. It only remains to check that the owner is gone.
+        if step_record.is_orphaned:
             stuck = _terminating(step_record) - _terminating(expected)
             return Problem(step, f"the deletion of {min(stuck)} does not end") if stuck else None
         state = history.without_records(expected, step_record, {*records})
@@ -62,7 +67,10 @@ def problem_of(
 
 
 def difference(expected: StepRecord, actual: StepRecord, optional: Collection[str]) -> list[str]:
-    """Return the diff of the states after two histories. Objects among `optional` count only if both have them."""
+    """Return the diff between two states that were reached through different sequences of changes.
+
+    An object that is listed in `optional` is only compared if it exists in both states.
+    """
     first, second = expected.state or [], actual.state or []
     both = dict(first).keys() & dict(second).keys()
     once = expected.written_once | actual.written_once
@@ -75,7 +83,7 @@ def difference(expected: StepRecord, actual: StepRecord, optional: Collection[st
 
 
 def stale_pod(step_record: StepRecord, other: StepRecord) -> str | None:
-    """Describe a pod that has an outdated configuration only in `step_record`."""
+    """Describe a pod that runs with an outdated ConfigMap or Secret in `step_record` but not in `other`, if any."""
     for pod, source in sorted(step_record.stale - other.stale):
         return f"{pod} has started with an earlier content of {source}. A checksum in its template would restart it"
     return None
@@ -87,7 +95,10 @@ def _terminating(step_record: StepRecord) -> set[str]:
 
 
 def _lost_in_restore(expected: StepRecord, actual: StepRecord) -> list[str]:
-    """A restore changes uids, references and whatever follows from them, so only existence and readiness count."""
+    """Return diff lines for the objects that are missing or no longer ready after a restore from a backup.
+
+    Contents are not compared, because a restore changes UIDs, owner references and all values derived from them.
+    """
     gone = sorted(dict(expected.state or ()).keys() - dict(actual.state or ()).keys() - expected.kept)
     unready = [name for name in actual.unready if name in expected.ready]
     return [f"- {name}" for name in gone] + [f"+ {name} is not ready: {actual.unready[name]}" for name in unready]
@@ -101,7 +112,7 @@ def _damage(run: ScenarioRun, reference: ScenarioRun, step: int, random: Collect
         if name in present and not may_repeat:
             return f"{name} has been deleted, which the run without faults does not do. It is back, but not its data"
     if mine[-1].is_restored and run.scenario.external is not None:
-        return None  # the values may be ids that follow from the uid
+        return None  # the generated values may be IDs in the outside system that depend on the UID, which has changed
     random = [(name, path) for name, path in random if name in present]
     for name, path in _overwritten(mine, random) - _overwritten(theirs, random):
         return f"the generated value {'.'.join(map(str, path))} of {name} has changed, which it does not without faults"
@@ -113,7 +124,11 @@ def _deletions(step_records: Sequence[StepRecord]) -> Counter[str]:
 
 
 def _deleted_in(step_record: StepRecord) -> list[str]:
-    """If an object is gone after a step, count it once. A late write may bring it back, to be deleted again."""
+    """Return the titles of the objects that a controller deleted in a step, with one entry per deletion.
+
+    An object that is gone after the step is listed only once, because a delayed write may have recreated the object
+    and forced the controller to delete it again.
+    """
     gone = {*step_record.deleted} - dict(step_record.state or ()).keys()
     return [*gone, *(name for name in step_record.deleted if name not in gone)]
 
@@ -129,7 +144,10 @@ def _overwritten(step_records: Sequence[StepRecord], places: Collection[states.P
 
 
 def report(run: ScenarioRun, problem: Problem, advice: str = "") -> AssertionError:
-    """Return the failure, which lists the steps of `run`. By default, `advice` names what to ignore or skip."""
+    """Return an AssertionError that describes the problem and lists the steps of `run`.
+
+    :param advice: the last line of the message. By default, the line suggests values for `ignore` or `skip`.
+    """
     causes = " and ".join(f"{fault.describe()} (step {fault.step})" for fault in run.faults)
     lines = [f"no convergence if {causes}" if causes else "no convergence, even without faults", ""]
     first = min((fault.step for fault in run.faults), default=problem.step)

@@ -11,9 +11,10 @@ from unittest import mock
 
 @contextmanager
 def intercepted(note: Callable[[BaseException, str], None], *, silent: bool) -> Iterator[None]:
-    """Call `note` with the exception and the logger's name for each warning and error, even if logging is disabled.
+    """Call `note` for each exception that is logged as a warning or an error, even if logging is disabled.
 
-    :param silent: drop all records, so that the errors of hundreds of runs do not bury the report
+    :param note: receives the exception and the name of the logger.
+    :param silent: drop all log records, so that the errors of hundreds of runs do not bury the report.
     """
     is_enabled, handle = logging.Logger.isEnabledFor, logging.Logger.handle
 

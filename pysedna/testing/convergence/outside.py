@@ -1,4 +1,4 @@
-"""Intercepts the calls of a controller to systems outside the cluster, so that they can fail."""
+"""Intercepts a controller's calls to systems outside the cluster, so that faults can be injected into the calls."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def methods(service: object) -> list[str]:
 
 @contextmanager
 def intercepted(services: Sequence[object], around: Around) -> Iterator[None]:
-    """Run each call of a method of `services` within ``around(name)``."""
+    """Patch the methods of `services` inside the block, so that each call runs within ``with around(name)``."""
     with ExitStack() as stack:
         for service in services:
             for name in methods(service):
@@ -34,7 +34,8 @@ def intercepted(services: Sequence[object], around: Around) -> Iterator[None]:
 
 
 def _patch(service: object, name: str, around: Around) -> AbstractContextManager[object]:
-    if not inspect.isclass(service) and hasattr(service, "__dict__"):  # setattr would fail if it is frozen
+    # Patch the instance's __dict__ directly, because setattr would fail on a frozen object.
+    if not inspect.isclass(service) and hasattr(service, "__dict__"):
         return _entry(vars(service), name, _wrap(getattr(service, name), around))
     cls = service if inspect.isclass(service) else type(service)
     method = inspect.getattr_static(cls, name)
@@ -45,7 +46,7 @@ def _patch(service: object, name: str, around: Around) -> AbstractContextManager
 
 @contextmanager
 def _entry(entries: dict[str, Any], name: str, value: object) -> Iterator[None]:
-    """Unlike `mock.patch.dict`, leave alone what happens to the other entries."""
+    """Temporarily set one dict entry. Unlike `mock.patch.dict`, do not undo changes to other entries on exit."""
     before = {name: entries[name]} if name in entries else {}
     entries[name] = value
     try:

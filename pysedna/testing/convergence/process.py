@@ -1,4 +1,7 @@
-"""One life of the controller's process: the production manager, informers and controllers, without their threads."""
+"""Simulates the controller's process from its start until it crashes or the run ends.
+
+The simulation uses the production manager, informers and controllers, but steps them instead of starting their threads.
+"""
 
 from __future__ import annotations
 
@@ -31,11 +34,11 @@ _LIBRARY = ("informers.", "workqueue.", "pysedna.controller.", "pysedna.testing.
 
 
 class Crash(BaseException):
-    """The process has died. Not an `Exception`, so that it passes through the controller."""
+    """Signals that the process has died. It is not an `Exception`, so that the controller does not catch it."""
 
 
 class Connection:
-    """The `Backend` of a process. Writes go to `write`, and watches never block."""
+    """The `Backend` of a simulated process. It passes write requests to `write`, and its watches never block."""
 
     def __init__(self, server: FakeBackend, write: Callable[[Request], bytes]) -> None:
         self._server = server
@@ -43,9 +46,9 @@ class Connection:
         self.lag: dict[str, int] = {}
         """For each kind whose cache lags, the last resource version that its watches deliver."""
         self.expiries: Counter[str] = Counter()
-        """By kind, how often its watches have expired. They lose the events that they have not delivered."""
+        """How often the watches of each kind have expired. An expired watch loses its undelivered events."""
         self.fatal: Crash | Violation | None = None
-        """What has ended the process. Code that catches it cannot send another request."""
+        """The exception that ended the process. Every later request raises it again, in case the code caught it."""
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._server, name)
@@ -95,10 +98,10 @@ class Process:
     ) -> None:
         self.connection = connection
         self.errors: dict[tuple[str, ObjectKey], Exception] = {}
-        """By controller and key, what the last reconcile has raised."""
+        """The exception that the last reconcile raised, by controller name and key."""
         self._delivered: object = None
         client = Client(cast(Backend, connection), compress=False)
-        # A resync would repair the effect of a missing watch, and so hide it.
+        # Disable resyncs, because a resync would make up for a missing watch and so hide the bug.
         self._manager = Manager(scenario.accesses.observe(client), name=name, http=None, clock=clock, resync=0)
         scenario.setup(self._manager)
         self._manager.runtime.use_stand_ins(scenario.lifespans)
@@ -106,7 +109,8 @@ class Process:
         self.controllers = [each for each in controllers if not isinstance(each.reconciler, ObjectTasks)]
         self._deliver()
         self._stack = ExitStack()
-        # The search for a cause is repeated like a resync, and its result depends on the timing of a run.
+        # Normally, the controller inspects the pods of an unready workload to explain the Ready condition. Disable this
+        # inspection, because it repeats periodically like a resync, and its result depends on the timing of a run.
         self._workers = {
             controller: self._stack.enter_context(Driver(controller).stepping(run_all, finds_causes=False))
             for controller in self.controllers
@@ -118,7 +122,7 @@ class Process:
             informer.step()
 
     def take(self) -> tuple[Controller, ObjectKey] | None:
-        """Deliver all events, and return a key that is ready. The controllers take turns."""
+        """Deliver all events, and return a controller and a key that is ready, if any. The controllers take turns."""
         if self._delivered != (available := (self.connection.store.version, {**self.connection.lag})):
             self._delivered = available
             self._deliver()
@@ -131,14 +135,14 @@ class Process:
         return None
 
     def reconcile(self, controller: Controller, key: ObjectKey) -> Exception | None:
-        """Process a key from `take`, and return the error of the reconcile. Raises Crash or Violation."""
+        """Reconcile a key that `take` returned, and return the reconcile's error, if any. Raises Crash or Violation."""
         token = awaiting_stack.set([])
         try:
             outcome = self._workers[controller](key)
         finally:
             awaiting_stack.reset(token)
             controller.queue.done(key)
-            if self.connection.fatal is not None:  # the controller may have caught or wrapped it
+            if self.connection.fatal is not None:  # the controller may have caught or wrapped the fatal exception
                 raise self.connection.fatal
         if isinstance(outcome, Exception):
             self.errors[controller.name, key] = outcome
@@ -147,23 +151,24 @@ class Process:
         return None
 
     def warned_owners(self, reason: str) -> list[str]:
-        """Return the uids of the objects that have recently got an event with this reason."""
+        """Return the UIDs of the objects for which an Event with this reason was recently recorded."""
         return [dict(event.involved)["uid"] for _, event in self._manager.recent_events() if event.reason == reason]
 
     def next_due(self) -> float:
-        """Return when the next retry or requeue is due; infinity if there is none."""
+        """Return the time at which the next retry or requeue is due, or infinity if none is scheduled."""
         return min((controller.queue.next_due() for controller in self.controllers), default=math.inf)
 
     def close(self) -> None:
-        """Leave the lifespans, and end the threads of async controllers."""
+        """Exit the lifespans, and stop the threads of async controllers."""
         with suppress(Crash):  # a lifespan cannot send requests after a crash
             self._stack.close()
 
 
 def user_line(controller: Controller | None, error: BaseException | None = None) -> str:
-    """Return the line of the user's code that is running, or has raised `error`; else where the reconcile begins.
+    """Return the location of the line in the user's code that is running, or that raised `error`.
 
-    The line that called it is named too, since many controllers send all their writes through one function.
+    The result also names the calling line, because many controllers send all their writes through one function. If no
+    user code is on the stack, the result is the first line of the reconcile function.
     """
     lines = []
     running = chain(traceback.walk_stack(inspect.currentframe()), awaiting_stack.get() or ())

@@ -1,4 +1,4 @@
-"""What goes into a run, and what comes out of it."""
+"""The data types for the input of a run (`Scenario`, `Fault`) and for its result (`ScenarioRun`, `StepRecord`)."""
 
 from __future__ import annotations
 
@@ -42,9 +42,10 @@ Step = Callable[["FakeClient"], object]
 
 
 class Fault(NamedTuple):
-    """A fault in a step. `target` is the number of a write in that step, a kind or an object.
+    """A fault that is injected during one step.
 
-    A fault that is `extended` lasts through the next step too.
+    Depending on the fault, `target` is the number of a write or move within the step, a kind, or an object's title.
+    If `extended` is true, the fault also lasts through the next step.
     """
 
     name: str
@@ -54,7 +55,7 @@ class Fault(NamedTuple):
 
     @classmethod
     def parse(cls, text: str) -> Fault:
-        """The inverse of `str`. Raises ValueError."""
+        """Parse the format that `str` produces for a fault. Raises ValueError if the text is invalid."""
         match = re.fullmatch(r"([a-z-]+):(\d+)(\+?)(?::(.+))?", text)
         if match is None or match[1] not in FAULTS:
             raise ValueError(f"replay: expected a fault from a report, such as 'crash:1:2', not {text!r}")
@@ -64,14 +65,14 @@ class Fault(NamedTuple):
         return f"{self.name}:{self.step}{'+' * self.extended}:{self.target}".rstrip(":")
 
     def describe(self) -> str:
-        """Return the fault in words."""
+        """Return a description of the fault for a failure report."""
         lasts = self.extended and self.name != "overlap"
         return FAULTS[self.name].format(self.target) + " until after the next step" * lasts
 
 
 @dataclass(frozen=True)
 class Scenario:
-    """Steps, and the arguments of `assert_converges` that all runs share."""
+    """The steps to play, together with the arguments of `assert_converges` that all runs share."""
 
     setup: Callable[[Manager], object]
     steps: Sequence[Step | timedelta] = ()
@@ -87,51 +88,57 @@ class Scenario:
     quiet: float = 0.0
     lifespans: Values | None = None
     name: str = ""
-    """Only a generated scenario has one. Its runs end when they have come to rest after their faults."""
+    """Only generated scenarios have a name. Their runs end early, once they have converged after the last fault."""
     idles: bool = False
-    """Whether `quiet` seconds pass between the steps."""
+    """Whether the clock advances by `quiet` seconds between the steps."""
     tolerated: tuple[type[Exception], ...] = ()
-    """Further errors with which a controller may refuse a spec."""
+    """Additional exception types that a controller may raise to reject a spec, without failing the check."""
     accesses: AccessLog = field(default_factory=AccessLog)
-    """What the controllers have requested in any run."""
+    """The API requests that the controllers have made in all runs so far."""
 
 
 @dataclass
 class StepRecord:
-    """The record of one step. Step 0 is the start of the controller. Objects are named by their titles."""
+    """What happened during one step. Step 0 is the start of the controller. Objects are identified by their titles."""
 
     title: str
     lines: list[str] = field(default_factory=list)
     inputs: list[str] = field(default_factory=list)
     """The changes that the step itself made."""
     trace: set[str] = field(default_factory=set)
-    """The writes of the controllers, and what the cluster has created and deleted."""
+    """The controllers' writes, and the creations and deletions by the cluster's own controllers."""
     versions: list[Json] = field(default_factory=list)
     deleted: list[str] = field(default_factory=list)
-    """By a controller."""
+    """The objects that a controller deleted during the step."""
     is_restored: bool = False
     is_orphaned: bool = False
-    """Whether the fault "orphan" has happened. Like a restore, it ends the run."""
+    """Whether the "orphan" fault was injected in this step. The run then ends after this step, as after a restore."""
 
     state: State | None = None
-    """None if the controller did not get to rest before the next step. Otherwise the following fields are set too."""
+    """The state after the step, or None if the next step began before the controllers had converged.
+
+    The fields below are only filled in if the state is not None.
+    """
     errors: list[Exception] = field(default_factory=list)
     kept: set[str] = field(default_factory=set)
-    """What is meant to stay when it is no longer needed."""
+    """The objects that are meant to remain even when they are no longer needed."""
     shared: set[str] = field(default_factory=set)
-    """What a controller has left after the last deletion, but does not seem to have made for one owner."""
+    """Objects that a controller left behind after the last deletion, and that do not seem to belong to one owner."""
     written_once: set[str] = field(default_factory=set)
     ready: set[str] = field(default_factory=set)
     unready: dict[str, str] = field(default_factory=dict)
-    """With the reason."""
+    """The objects that are not ready, each with the reason."""
     stale: set[tuple[str, str]] = field(default_factory=set)
-    """Pods, each with a ConfigMap or Secret that has changed since it started."""
+    """Pairs of a pod and a ConfigMap or Secret that has changed since the pod started."""
     blocking: dict[str, bool] = field(default_factory=dict)
-    """The pods that block a StatefulSet, and whether they are unschedulable."""
+    """The pods that block a StatefulSet's rollout. The value says whether the pod is unschedulable."""
 
 
 class Raised(NamedTuple):
-    """An exception of the user's code. `loses_events` marks a mistake in a mapping, predicate, index or handler."""
+    """An exception that the user's code raised.
+
+    `loses_events` is true for a programming error in a mapping function, predicate, index function or event handler.
+    """
 
     step: int
     error: BaseException
@@ -140,23 +147,26 @@ class Raised(NamedTuple):
 
 @dataclass
 class ScenarioRun:
-    """The record of one run. A `violation` has ended it in its last step."""
+    """The record of one run. If `violation` is set, the violation ended the run during its last recorded step."""
 
     scenario: Scenario
     faults: Sequence[Fault]
     external: State
-    """The outside system before the run."""
+    """The state of the outside system before the run."""
     step_records: list[StepRecord] = field(default_factory=list)
     possible: dict[Fault, str] = field(default_factory=dict)
-    """With the place of each, in words that are the same in other steps and scenarios."""
+    """Every fault that could have been injected, mapped to a description of the place where it would occur.
+
+    The same place has the same description in all steps and scenarios.
+    """
     violation: Violation | None = None
     exceptions: dict[str, Raised] = field(default_factory=dict)
-    """By the line of code, the first exception that was raised or logged there, unless a fault explains it."""
+    """The first exception that was raised or logged at each line of code, except for exceptions caused by a fault."""
     has_failed_step: bool = False
     used_random: bool = False
     cost: int = 0
-    """Changes and reconciles."""
+    """The number of object changes and reconciles, which is charged against the budget."""
 
 
 class Violation(BaseException):
-    """Ends a run that has broken a rule. Not an `Exception`, so that it passes through the controller."""
+    """Ends a run that has broken a rule. It is not an `Exception`, so that the controller does not catch it."""

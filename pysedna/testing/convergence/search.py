@@ -1,4 +1,4 @@
-"""`Search`: plays and judges the runs of one call, within its budget, and notes what they have covered."""
+"""Plays and checks the runs of one `assert_converges` call within the budget, and records what the runs covered."""
 
 from __future__ import annotations
 
@@ -17,24 +17,29 @@ from pysedna.testing.convergence.simulation import play
 
 _COMBINED_FAULTS = 4
 _DELETIONS = ("orphan", "foreground")
-_LATE_WRITES = ("late-write", "old-leader")  # they begin like "refused" and "crash", which are played in each context
-_RANDOM_RUNS = 12  # without faults, so that even a choice between two values is seen to vary
+# To save runs, these two faults are not repeated in every context (see `_context`). They begin in the same way as the
+# faults "refused" and "crash", which are already played in every context.
+_LATE_WRITES = ("late-write", "old-leader")
+# If the controller uses `random`, the run without faults is repeated this often to find the values that vary. The
+# number is high enough to detect even a random choice between two values.
+_RANDOM_RUNS = 12
 
 
 class Reference:
-    """A run without faults. Once it is calibrated, its states have wildcards for the values that vary by chance."""
+    """A run without faults. After calibration, its states contain wildcards for the values that vary by chance."""
 
     def __init__(self, run: ScenarioRun) -> None:
         self.run = run
         self.is_calibrated = False
         self.random: set[states.Place] = set()
-        """Where the values are that are generated, and do not follow from a time or a uid."""
+        """The locations of random values, other than values that are derived from a timestamp or a UID."""
 
 
 class Search:
-    """All methods that judge raise AssertionError. `budget` is in the unit of `ScenarioRun.cost`.
+    """Plays runs and checks their results. The methods that check a run raise AssertionError if the check fails.
 
-    :param replayed: the name of the scenario and the faults of the one run that may log
+    :param budget: the limit for the sum of `ScenarioRun.cost` over all runs.
+    :param replayed: the scenario name and the faults of the run to replay. Only this run may write log messages.
     """
 
     def __init__(self, skip: Collection[str], budget: float, replayed: tuple[str, Sequence[Fault]] | None) -> None:
@@ -43,18 +48,18 @@ class Search:
         self.coverage = Coverage()
         self.budget, self.spent = budget, 0
         self.warnings: dict[str, str] = {}
-        """By subject."""
+        """The warnings to issue, keyed by their subject so that each subject is reported only once."""
         self.records: set[history.Path] = set()
-        """The fields that seem to record the past, and are not compared."""
+        """The fields that seem to record past events, and are therefore not compared."""
         self.references: list[Reference] = []
         self._skip = skip
 
     def skips(self, name: str) -> bool:
-        """Whether `skip` has a pattern for a check, fault or edit, or for the start of its name."""
+        """Return whether a pattern in `skip` matches the name of a check, fault or edit, or a prefix of the name."""
         return any(fnmatchcase(name, text + rest) for text in self._skip for rest in ("", ":*", ".*"))
 
     def play(self, scenario: Scenario, faults: Sequence[Fault] = (), **options: Any) -> ScenarioRun:
-        """Play a run, and pay for it."""
+        """Play a run, and charge its cost against the budget."""
         is_replay = not options and self._replayed == (scenario.name, [*faults])
         self.has_replayed |= is_replay
         run = play(scenario, faults, silent=not is_replay, **options)
@@ -72,14 +77,14 @@ class Search:
         return run
 
     def accept(self, run: ScenarioRun) -> Reference:
-        """Judge a run without faults by itself, and return it as a reference."""
+        """Check that a run without faults has broken no rule, and return the run as a reference."""
         if problem := problem_of(run, run):
             raise report(run, problem)
         self.references.append(reference := Reference(run))
         return reference
 
     def calibrate(self, reference: Reference) -> None:
-        """Find out by experiment what may differ between runs."""
+        """Repeat the reference run with other times, UIDs and random seeds, to learn which values vary by chance."""
         if reference.is_calibrated:
             return
         reference.is_calibrated = True
@@ -103,14 +108,17 @@ class Search:
             _generalize(run, used)
 
     def judge(self, run: ScenarioRun, reference: Reference) -> AssertionError | None:
-        """Return the failure of a run with faults, if it has one."""
+        """Compare a run with faults to its reference. Return the failure, or None if the run passes."""
         self.calibrate(reference)
         self.coverage.faults.update(fault.name for fault in run.faults[:1])
         problem = problem_of(run, reference.run, reference.random, self.records)
         return problem and report(run, problem)
 
     def inject_faults(self, references: Sequence[Reference], *, repeats: bool) -> None:
-        """Play each fault by itself. `repeats` includes those that an earlier step with the same writes has had."""
+        """Play one run for each possible fault, until the budget is spent.
+
+        :param repeats: also inject a fault that was already injected at the same place in a step with the same writes.
+        """
         plan = [entry for entry in self._ranked(references) if repeats or entry[0] < math.inf]
         for number, (rank, reference, fault) in enumerate(plan):
             if self.spent >= self.budget:
@@ -127,7 +135,11 @@ class Search:
         return run
 
     def _follow_ups(self, run: ScenarioRun) -> Iterator[list[Fault]]:
-        """Yield what to combine with the fault of `run`, since the run without faults never gets to that situation."""
+        """Yield lists of further faults to combine with the single fault of `run`.
+
+        The first fault creates a situation that the run without faults never reaches, so that situation would
+        otherwise never be tested with faults.
+        """
         (first,) = run.faults
         possible = [each for each in run.possible if each.step == first.step and not each.extended]
         if first.name in _DELETIONS:
@@ -137,13 +149,19 @@ class Search:
             relist = [Fault("relist", first.step, owner)]
             yield from [relist, [*relist, *lags]] if lags else [relist]
         elif first.name == "delete-child":
-            # The repair fails, and the report of that is late. If the retry writes no status, the report is accepted.
+            # Delay two writes: the write that recreates the child, and the status write that reports this failure. If
+            # the retry does not write the status, the server later accepts the outdated failure report.
             later = [each for each in possible[possible.index(first) :] if each.name == "late-write"]
             for write in later[:1]:
                 yield [write, write._replace(target=str(int(write.target) + 1))]
 
     def _ranked(self, references: Sequence[Reference]) -> list[tuple[float, Reference, Fault]]:
-        """Each place gets a fault before any gets a second one among other writes. A mere repeat has no finite rank."""
+        """Return all possible faults with their ranks, in the order in which they should be played.
+
+        The context of a fault is the set of writes in the affected steps; see `_context`. Each fault is played once at
+        every place before it is repeated at the same place in another context. A fault that repeats both the place and
+        the context has an infinite rank.
+        """
         contexts: defaultdict[object, set[object]] = defaultdict(set)
         ranked = []
         for reference in references:
@@ -190,8 +208,13 @@ class Search:
 
 
 def _context(fault: Fault, run: ScenarioRun, *, exact: bool) -> object:
-    """Return the writes of the steps that a fault affects. Unless `exact`, only whether it ends in a deletion."""
-    if fault.name == "lag":  # a relist keeps the cache just as stale, so once per kind is enough
+    """Return a value that identifies the situation in which a fault occurs.
+
+    With `exact`, the value consists of the writes in the steps that the fault affects. Otherwise, the value only says
+    whether the last affected step deletes an object.
+    """
+    # One "lag" per kind is enough, because "relist" is played in every context and keeps the cache equally stale.
+    if fault.name == "lag":
         return None
     step_records = run.step_records[fault.step : fault.step + 1 + (fault.extended or fault.name == "old-leader")]
     if exact:
@@ -201,14 +224,18 @@ def _context(fault: Fault, run: ScenarioRun, *, exact: bool) -> object:
 
 def _has_effect(fault: Fault, run: ScenarioRun) -> bool:
     step_record = run.step_records[fault.step]
-    if fault.name in _DELETIONS:  # the object stays for a moment, so the same step could not create it again
+    # These propagation policies keep the object for a moment, so a step that also recreates the object would fail.
+    if fault.name in _DELETIONS:
         return all(line.startswith("delete ") for line in step_record.inputs)
     # A cache cannot lag if nothing of its kind changes.
     return fault.name not in ("lag", "relist") or any(obj["kind"] == fault.target for obj in step_record.versions)
 
 
 def _generalize(reference: ScenarioRun, second: ScenarioRun) -> None:
-    """Put wildcards into the states of `reference`. Raises AssertionError if the runs differ in more than values."""
+    """Put wildcards into the states of `reference` wherever `second` has different values.
+
+    :raises AssertionError: if the runs differ in more than field values.
+    """
     for step_record, other in zip(reference.step_records, second.step_records, strict=False):
         if step_record.state is not None and other.state is not None:
             step_record.state = states.generalize(step_record.state, other.state)

@@ -1,4 +1,4 @@
-"""Plays a scenario once. It injects the given faults, and notes every fault that it could have injected."""
+"""Plays a scenario once, injecting the given faults and recording every fault that could have been injected."""
 
 from __future__ import annotations
 
@@ -40,28 +40,32 @@ from pysedna.testing.convergence.world import Record, SimulatedClock, World
 from pysedna.testing.fake.client import FakeClient
 
 _EPOCH = 1_767_225_600  # 2026-01-01, the creation time of a fake client's initial objects
-_SHIFT = 3661  # changes the hour, the minute and the second
+_SHIFT = 3661  # seconds by which a shifted run starts later, so that the hour, the minute and the second all differ
 _LAG_SECONDS = 2.0
-_LAG_RECONCILES = 5  # of one key; a loop that ends when the cache catches up is no failure
-_TICK = 0.001  # the duration of a reconcile
-_RECONCILES_PER_KEY = 200  # in one step; more than this is a loop
+# A lagging cache catches up after this many reconciles of one key. A reconcile loop that ends then is not a failure.
+_LAG_RECONCILES = 5
+_TICK = 0.001  # the simulated duration of a reconcile, in seconds
+_RECONCILES_PER_KEY = 200  # more reconciles of one key within one step count as a reconcile loop
 _RECONCILES = 5000
 _MOVE_SECONDS = 1.0
-_MOVES = 500  # of the cluster in one step
-_START_COST = 10  # of a process, in reconciles
+_MOVES = 500  # the maximum number of rounds of changes by the cluster's own controllers in one step
+_START_COST = 10  # starting a process costs as much of the budget as this many reconciles
 _MISTAKES = (ArithmeticError, AttributeError, LookupError, NameError, TypeError)
-_EXPECTED = (InformersError, TemporaryError, TerminalError, Cancelled)  # from a reconcile
+_EXPECTED = (InformersError, TemporaryError, TerminalError, Cancelled)  # exceptions that a reconcile may normally raise
 
 
 def idle_manager(scenario: Scenario) -> Manager:
-    """Return a manager with the declarations of the scenario, which is not part of any run."""
+    """Return a manager on which the scenario's `setup` has been called. It is only for inspection, and never runs."""
     manager = Manager(FakeClient(*scenario.objects, kinds=scenario.kinds), name="test", http=None)
     scenario.setup(manager)
     return manager
 
 
 def with_watched_kinds(scenario: Scenario) -> Scenario:
-    """Return the scenario with the kinds that its controllers need. Raises ValueError if there is no controller."""
+    """Return a copy of the scenario whose `kinds` include the kinds that its controllers need.
+
+    :raises ValueError: if `setup` adds no controller.
+    """
     manager = idle_manager(scenario)
     if not manager.controllers():
         raise ValueError("setup must add at least one controller to the manager")
@@ -71,7 +75,7 @@ def with_watched_kinds(scenario: Scenario) -> Scenario:
     kinds = [*watched, *scenario.kinds]
     classes = dict.fromkeys(kind for kind in kinds if isinstance(kind, type) and issubclass(kind, CustomResource))
     pairs = [kind_of(kind) for kind in watched if kind_of(kind) not in served]
-    # Only these two names, since the module of a test may have CRDs for other tests.
+    # Look only at these two variables, because a test module may also define CRDs that are meant for other tests.
     variables = {name: getattr(scenario.setup, "__globals__", {}).get(name) for name in ("CRD", "CRDS")}
     return replace(scenario, kinds=[*map(crd, classes), *pairs, *own_crds(variables, manager), *scenario.kinds])
 
@@ -85,11 +89,11 @@ def play(
     seed: int = 0,
     silent: bool = True,
 ) -> ScenarioRun:
-    """Play the steps.
+    """Play the steps of a scenario with the given faults, and return the record of the run.
 
-    :param shifted: all times, uids, resource versions and generated names are different
-    :param used: the outside system has served the same steps before, and the deletion of their objects
-    :param silent: nothing is logged
+    :param shifted: use different times, UIDs, resource versions and generated names than a normal run.
+    :param used: first play the steps once and delete their objects, so that the outside system has been used before.
+    :param silent: suppress all log messages.
     """
     with time_machine.travel(_EPOCH + _SHIFT * shifted, tick=False) as traveller, ExitStack() as stack:
         stack.callback(random.setstate, random.getstate())
@@ -103,14 +107,14 @@ def play(
 
 
 class _StepInterrupted(Exception):
-    """The next step comes before the cluster is at rest."""
+    """Raised to start the next step before the cluster has converged."""
 
 
 class _Simulation:
     def __init__(self, scenario: Scenario, faults: Sequence[Fault], clock: SimulatedClock, shifted: bool) -> None:
         self._scenario = scenario
         self._clock = clock
-        self._pause = 2.0 if shifted else 1.0  # before each step
+        self._pause = 2.0 if shifted else 1.0  # seconds that pass before each step
         external = states.snapshot([], scenario.external and scenario.external(), scenario.ignore)
         self._run = ScenarioRun(scenario, faults, external, [StepRecord("Start")])
         self._world = World(scenario, clock, self._run.step_records)
@@ -118,15 +122,16 @@ class _Simulation:
         if shifted:
             self._world.shift_counters()
         self._step = self._writes = self._moves = 0
-        self._place = ""  # the last write or move
-        self._alone = False  # whether the process dies after its next write, see `_run_wave`
-        self._controller: Controller | None = None  # the one that is reconciling
-        self._heading = ""  # of that reconcile, until there is something to tell about it
-        self._late: list[tuple[int, Controller | None, Request]] = []  # with the step after which they arrive
-        self._expiring: list[str] = []  # the lagging kinds that catch up with a list
+        self._place = ""  # a description of the last write or move
+        self._alone = False  # whether the process crashes after its next write; see `_run_wave`
+        self._controller: Controller | None = None  # the controller that is currently reconciling
+        self._heading = ""  # the trace heading of the current reconcile, held back until the reconcile adds a line
+        # The delayed writes, each with the number of the step after which it reaches the server.
+        self._late: list[tuple[int, Controller | None, Request]] = []
+        self._expiring: list[str] = []  # the kinds whose lagging caches will catch up by listing again
         self._orphans: list[Record] = []  # the children whose owner was deleted with the policy Orphan in this step
-        self._audited: list[Record] = []  # the objects that have got the condition of another writer
-        self._invalid: list[Exception] = []  # the answer to the last write, if the server found it invalid
+        self._audited: list[Record] = []  # the objects to which the "other-writer" fault has added a condition
+        self._invalid: list[Exception] = []  # the error of the last write, if the server rejected it as invalid
         self._down = self._may_overlap = self._is_calling = False
 
     def play(self, silent: bool, *, then_delete: bool = False) -> ScenarioRun:
@@ -168,7 +173,7 @@ class _Simulation:
         lines.append(f"  {line}" if self._controller else line)
 
     def _inject(self, name: str, target: object = "", *, extended: bool = False, place: str = "") -> bool:
-        """Note that a fault is possible now, and return whether it happens in this run."""
+        """Record that a fault is possible at this point, and return whether this run injects it."""
         fault = Fault(name, self._step, str(target), extended)
         happens = fault in self._run.faults and fault not in self._run.possible
         self._run.possible.setdefault(fault, place or (self._place if isinstance(target, int) else fault.target))
@@ -215,20 +220,26 @@ class _Simulation:
             self._run_without_overlap()
         else:
             self._work(_LAG_SECONDS)
-        # A step that responds to the controller cannot overtake it. One that it refuses keeps the earlier children.
+        # In two cases, this step must wait until the controller has handled the previous step. A step that reacts to
+        # the controller needs the controller's output. A step whose spec is rejected leaves the previous step's
+        # children in place. In both cases, drop the faults that would extend from the previous step into this step.
         if world.reactions > reactions or (self._process.errors and not self._run.faults):
             for fault in [fault for fault in self._run.possible if fault.extended and fault.step == self._step - 1]:
                 del self._run.possible[fault]
 
     def _idle_time(self) -> float:
-        """Return the time before a step. No timer may fire in it, as none would after a mere creation."""
+        """Return how many seconds to let pass before a step.
+
+        The result is 0 if a timer could fire. This run is compared with a run that only creates the object, and the
+        timer would not have fired in that run.
+        """
         scenario, is_at_rest = self._scenario, self._run.step_records[-2].state is not None
         has_timer = self._process.next_due() < self._clock.now() + scenario.quiet * (len(scenario.steps) + 1)
         return scenario.quiet if scenario.idles and self._step > 1 and is_at_rest and not has_timer else 0.0
 
     def _call_as_user(self, call: Callable[..., bytes], request: Request, timeout: float | None) -> bytes:
-        """Serve a request of a step. The deletion of a reconciled object may get another propagation policy."""
-        # The content of a namespace goes away under any policy.
+        """Serve a request from a step. A fault may set the propagation policy when a reconciled object is deleted."""
+        # Namespaces are excluded, because their content is deleted regardless of the propagation policy.
         for owner in self._primaries() if request.verb == "delete" and request.info.kind != "Namespace" else ():
             if (owner.obj["kind"], owner.key) != (request.info.kind, request.key):
                 continue
@@ -239,13 +250,13 @@ class _Simulation:
                     self._run.step_records[-1].is_orphaned = policy == "Orphan"
             if options.get("propagationPolicy") == "Orphan":
                 for child in self._world.children(owner):
-                    child.owned = True  # so it is no leftover, even if it never had an owner reference
+                    child.owned = True  # do not report the child as a leftover, even if it never had an owner reference
                     self._orphans.append(child)
             request = replace(request, body=json.dumps(options).encode())
         return call(request, timeout)
 
     def _disconnect(self) -> bool:
-        """Inject the faults that hide a step from the controller. Return whether they hide the next one too."""
+        """Inject the faults that hide a step from the controller. Return whether they also hide the next step."""
         kinds = sorted({cache.kind.kind for controller in self._process.controllers for cache in controller.caches})
         lasts = False
         for extended in self._extents():
@@ -268,7 +279,8 @@ class _Simulation:
         finally:
             self._may_overlap = False
         self._check_foreign_conditions()
-        if not self._process.errors:  # a controller that refuses a spec cannot restore what the one before asked for
+        # A controller that rejects the current spec cannot restore the children that the previous spec asked for.
+        if not self._process.errors:
             self._disturb_objects()
         while self._late and self._late[0][0] <= self._step:
             _, controller, request = self._late.pop(0)
@@ -276,7 +288,9 @@ class _Simulation:
             with suppress(ApiError):
                 written = json.loads(self._send(request, controller)).get("metadata", {})
                 uid = written.get("annotations", {}).get(OWNER_UID)
-                # Only the process that has sent the write can tell such a child from one that a backup has restored.
+                # The delayed write may have created a child whose owner is gone. Only the process that sent the write
+                # can tell such a child from one that was restored from a backup. If that process has been restarted,
+                # the user has to delete the child.
                 if uid and uid not in self._world.records and controller not in self._process.controllers:
                     self._delete_kept_children(uid)
             self._settle()
@@ -287,13 +301,15 @@ class _Simulation:
         if not step_record.is_orphaned:
             self._check_leftovers(state)
         step_record.state, step_record.errors = state, [*self._process.errors.values()]
-        if self._step == 1 and self._scenario.tolerated:  # a spec that we made up is bad, even if nothing is raised
+        # If the server rejected a write as invalid, treat a generated spec as bad even if the reconcile raised nothing.
+        if self._step == 1 and self._scenario.tolerated:
             step_record.errors += self._invalid
         survey.complete(step_record, self._world, self._scenario.ignore)
 
     def _disturb_objects(self) -> None:
         world = self._world
-        for record in () if world.reactions else self._primaries():  # the reactions would not run again
+        # Do not recreate objects if a step has reacted to the controller, because that step would not be repeated.
+        for record in () if world.reactions else self._primaries():
             held = "deletionTimestamp" in record.metadata or record.manifest["metadata"].get("finalizers")
             if (
                 record.repeatable
@@ -327,7 +343,7 @@ class _Simulation:
             self._trace_line(f"the cluster cleans up {states.title(record.obj)}")
 
     def _move(self) -> bool:
-        """Let the cluster and the other controllers take one step. Return whether anything has changed."""
+        """Let the cluster and the `others` make one round of changes. Return whether anything has changed."""
         world, step_record, version = self._world, self._run.step_records[-1], self._store.version
         moves = world.next_moves()
         if moves and self._may_overlap and self._inject("overlap", self._moves + 1, extended=True, place=self._place):
@@ -377,7 +393,7 @@ class _Simulation:
         return any(reference["uid"] == owner.metadata["uid"] for reference in references)
 
     def _primaries(self) -> list[Record]:
-        """Return the user's objects of the kinds that are reconciled."""
+        """Return the objects that the user created and whose kind is reconciled by one of the controllers."""
         kinds = {controller.kind for controller in self._process.controllers}
         return [
             record
@@ -402,7 +418,7 @@ class _Simulation:
     def _settle(self) -> None:
         self._work(self._scenario.quiet)
         while lag := self._process.connection.lag:
-            if self._expiring:  # first, so that the other caches may still lag behind the list
+            if self._expiring:  # relist first, so that the other caches can still lag behind the relisted cache
                 kind = self._expiring.pop(0)
                 self._trace_line(f"the watch of {kind} expires, and its cache lists again")
                 self._process.connection.expiries[kind] += 1
@@ -413,7 +429,7 @@ class _Simulation:
             self._work(self._scenario.quiet)
 
     def _work(self, quiet: float) -> None:
-        """Reconcile until nothing changes for `quiet` seconds, or for a moment while a cache lags."""
+        """Reconcile until nothing has changed for `quiet` seconds, or for `_LAG_SECONDS` while a cache lags."""
         counts: Counter[tuple[str, ObjectKey]] = Counter()
         stale = counts.copy()
         version, changed = self._store.version, self._clock.now()
@@ -425,7 +441,8 @@ class _Simulation:
                 if counts[controller.name, key] > _RECONCILES_PER_KEY or counts.total() > _RECONCILES:
                     raise Violation(f"the controller does not come to rest: {controller.name} keeps reconciling {key}")
                 self._reconcile(controller, key)
-            self._collect_garbage()  # after a reconcile, which may thus see the children of a deleted owner
+            # Collect garbage only after the reconcile, so that a reconcile can see the children of a deleted owner.
+            self._collect_garbage()
             if not work and version == self._store.version:
                 self._move()
             now = self._clock.now()
@@ -435,7 +452,7 @@ class _Simulation:
                 due = self._process.next_due()
                 if due > changed + (_LAG_SECONDS if self._process.connection.lag else quiet):
                     return
-                # Timers fire later and later, so that an hour of polling takes few reconciles.
+                # Advance the clock in growing jumps, so that an hour of polling takes only a few reconciles.
                 self._clock.advance(max(due - now, min(now - changed, changed + quiet - now)) + _TICK)
 
     def _reconcile(self, controller: Controller, key: ObjectKey) -> None:
@@ -456,7 +473,7 @@ class _Simulation:
             self._restart()
 
     def _delete_kept_children(self, owner_uid: str) -> None:
-        """Delete the children that `apply_children` leaves to the user, because it cannot know that they may go."""
+        """Act as the user, and delete the children that `apply_children` kept because deleting them might be unsafe."""
         for record in [*self._world.records.values()]:
             is_child = record.metadata.get("annotations", {}).get(OWNER_UID) == owner_uid
             if is_child and not record.owned and self._world.has(record) and not survey.outlives(record):
@@ -464,7 +481,10 @@ class _Simulation:
                 self._world.client.resource(record.kind).delete(record.key)
 
     def _run_wave(self, tasks: Sequence[Task]) -> None:
-        """Send writes that production sends side by side. Any one of them may be the only one to arrive."""
+        """Send a wave, which is a group of writes that are sent concurrently in production.
+
+        If the process crashes during a wave, any one of the writes may be the only one that reaches the server.
+        """
         for number, task in enumerate(tasks[1:], start=self._writes + 2):
             if self._inject("overtake", number, place=f"{number - self._writes} after {self._place}"):
                 self._alone = True
@@ -473,12 +493,12 @@ class _Simulation:
                 finally:
                     self._alone = False
                     connection = self._process.connection
-                    connection.fatal = connection.fatal or Crash()  # even if the server has refused the write
+                    connection.fatal = connection.fatal or Crash()  # crash even if the server rejected the write
                 raise Crash
         one_by_one(tasks)
 
     def _announce(self, controller: Controller, write: str) -> int:
-        """Note a write of the reconcile, and return its number."""
+        """Record a write by the current reconcile, and return the number of the write within the step."""
         self._writes += 1
         self._place = f"{write}  ({user_line(controller)})"
         self._run.step_records[-1].trace.add(self._place)
@@ -487,7 +507,7 @@ class _Simulation:
 
     @contextmanager
     def _call(self, name: str) -> Iterator[None]:
-        """Surround a call to an outside system, which counts as a write."""
+        """Wrap a call to an outside system, so that faults can be injected into the call as into a write."""
         connection = self._process.connection
         if self._controller is None or self._is_calling:
             yield
@@ -514,13 +534,14 @@ class _Simulation:
             self._is_calling = before
 
     def _write(self, request: Request) -> bytes:
-        if self._controller is None:  # a write of `setup`
+        if self._controller is None:  # the write comes from `setup`, not from a reconcile
             return self._world.server.call(request, None)
         version, kind = self._store.version, request.info.kind
         number = self._announce(self._controller, _describe(request))
         if self._inject("refused", number):
             raise ServiceUnavailableError("the server is shutting down")
-        if self._inject("old-leader", number):  # its further requests would not pass the check of the lease
+        # The old leader is treated as crashed, because its lease check would block any further requests.
+        if self._inject("old-leader", number):
             self._delay(request, min(self._step + 1, len(self._scenario.steps)))
             raise Crash
         for extended in self._extents():
@@ -567,7 +588,11 @@ class _Simulation:
             self._note(error, in_informer=logger.startswith("informers."))
 
     def _note(self, error: BaseException, *, in_informer: bool = False) -> None:
-        """Record an exception. A fault explains a failed request or call, and whatever the code makes of that."""
+        """Record an exception for the report.
+
+        In a run with faults, only programming errors are recorded. Any other exception may be the result of a request
+        or call that a fault caused to fail.
+        """
         is_mistake = isinstance(error, _MISTAKES) and not isinstance(error, InformersError)
         if is_mistake or not self._run.faults:
             raised = Raised(self._step, error, loses_events=is_mistake and in_informer)
@@ -575,7 +600,7 @@ class _Simulation:
 
     def _check_invariant(self) -> None:
         try:
-            with self._calling():  # its calls to outside systems are not those of the controller
+            with self._calling():  # the invariant's calls to outside systems must not count as the controller's writes
                 holds = self._scenario.invariant and self._scenario.invariant(self._world.client)
             if holds is not None and not holds:
                 raise Violation("the invariant does not hold")
@@ -583,7 +608,7 @@ class _Simulation:
             raise Violation(f"the invariant does not hold: {describe_exception(error)}") from error
 
     def _check_foreign_conditions(self) -> None:
-        """The other writer takes its condition back, so that the state can be compared."""
+        """Check that the controller kept the other writer's conditions, then remove them so that states can match."""
         while self._audited:
             record = self._audited.pop()
             if record.metadata["uid"] in self._world.records:
@@ -606,7 +631,11 @@ class _Simulation:
             raise Violation("\n".join(["children are gone that the deletion should have orphaned:", *lines]))
 
     def _check_leftovers(self, state: states.State) -> None:
-        """Objects without an owner may be shared, so they count only when the last object of a kind is gone."""
+        """Raise Violation if objects, finalizers or state in the outside system remain after a deletion.
+
+        An object without an owner may be shared between several reconciled objects. Such an object is therefore only
+        checked after the last reconciled object of that kind has been deleted.
+        """
         remaining = {record.kind for record in self._primaries()}
         gone = (self._world.deleted_kinds - remaining) & {controller.kind for controller in self._process.controllers}
         left = []

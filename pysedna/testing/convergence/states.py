@@ -1,7 +1,8 @@
-"""Compares the states of runs, apart from what may differ by chance. No I/O.
+"""Compares the cluster states of two runs, ignoring values that vary by chance. This module does no I/O.
 
-What the server chooses is replaced by its meaning, such as a uid by the name of its object. What the controller
-chooses is found by experiment: a value that differs between two runs without faults matches anything.
+Values that the API server chooses are normalized. For example, a UID is replaced by the title of its object. Random
+values that the controller chooses are found by experiment: if a value differs between two runs without faults, it is
+replaced by a wildcard that matches anything.
 """
 
 from __future__ import annotations
@@ -20,10 +21,10 @@ from pysedna.controller.children.tracking import DIGEST, PARTS, REQUESTED_SIZE
 from pysedna.controller.reconciler.status import CHILDREN_LEFT
 
 State = list[tuple[str, Any]]
-"""Titles and contents, in the order of creation. Objects with generated names share a title."""
+"""The title and content of each object, in the order of creation. Objects with generated names share a title."""
 
 Place = tuple[str, tuple[str | int, ...]]
-"""The title of an object, and a path in it."""
+"""The title of an object, and the path of a field in that object."""
 
 EXTERNAL = "external"
 DELETED_UID = "<uid of a deleted object>"
@@ -32,7 +33,8 @@ _UID = re.compile(r"00000000-0000-4000-8000-[0-9a-f]{12}")
 _METADATA = ("name", "namespace", "labels", "annotations", "ownerReferences", "finalizers", "deletionTimestamp")
 _UNORDERED = ("conditions", "finalizers", "ownerReferences")
 _OF_THE_CLUSTER = ("Service.spec.clusterIP*", "Service.spec.*[nN]odePort", "StatefulSet.status.currentRe*", "Event")
-# When a volume grows, only its claims are enlarged. The stored template keeps the size that it was created with.
+# When a StatefulSet's volume grows, only its PersistentVolumeClaims are enlarged. The stored volumeClaimTemplate keeps
+# the size that it was created with.
 _TEMPLATE_SIZE = "StatefulSet.spec.volumeClaimTemplates.spec.resources.requests.storage"
 
 
@@ -47,14 +49,14 @@ def _name(obj: Json) -> str:
 
 
 def is_ignored(path: str, ignore: Sequence[str]) -> bool:
-    """Whether a kind, or a path such as "App.status.attempts", is left out of all checks."""
+    """Return whether a kind, or a path such as "App.status.attempts", is excluded from all checks."""
     is_built_in = path.startswith(("Service.", "StatefulSet.", "Event"))
     patterns = (*ignore, *_OF_THE_CLUSTER, _TEMPLATE_SIZE) if is_built_in else ignore
     return any(fnmatchcase(path, pattern) for pattern in patterns)
 
 
 def snapshot(objects: Sequence[Json], external: object, ignore: Sequence[str]) -> State:
-    """Return a copy of the objects and of the outside system that can be compared with those of another run."""
+    """Return a normalized copy of the objects and of the outside system's state, for comparison with another run."""
     titles = {obj["metadata"]["uid"]: title(obj) for obj in objects}
     generated = {obj["metadata"]["name"]: _name(obj) for obj in objects if obj["metadata"].get("generateName")}
 
@@ -67,13 +69,14 @@ def snapshot(objects: Sequence[Json], external: object, ignore: Sequence[str]) -
         if isinstance(value, Mapping):
             fields: Json = {}
             for key, item in value.items():
-                # A digest tells how a child was written.
+                # Skip the tracking annotations that record how a child was written, such as its digest.
                 if key not in (DIGEST, PARTS, REQUESTED_SIZE) and not is_ignored(f"{path}.{key}", ignore):
                     name = normalize(str(key), "", None)
                     while name in fields:
                         name += "'"
                     fields[name] = normalize(item, f"{path}.{key}", generation)
-            empty: tuple[object, ...] = () if path.startswith(EXTERNAL) else (None, [], {})  # as good as absent
+            # In Kubernetes objects, an empty value is equivalent to an absent field.
+            empty: tuple[object, ...] = () if path.startswith(EXTERNAL) else (None, [], {})
             return {name: fields[name] for name in sorted(fields) if fields[name] not in empty}
         if isinstance(value, list | tuple | set | frozenset):
             items = [normalize(item, path, generation) for item in value if not _is_cleared(item, path)]
@@ -96,7 +99,10 @@ def snapshot(objects: Sequence[Json], external: object, ignore: Sequence[str]) -
 
 
 def _is_cleared(item: object, path: str) -> bool:
-    """Whether this is a condition that only tells of the history, like a Pending that is False and says no more."""
+    """Return whether `item` is a status condition that only reflects past events, and so should not be compared.
+
+    An example is a Pending condition whose status is False and that has no reason or message.
+    """
     if not path.endswith(".status.conditions") or not isinstance(item, Mapping):
         return False
     is_empty = item.get("status") == "False" and not item.get("reason") and not item.get("message")
@@ -119,7 +125,7 @@ def generalize(first: State, second: State) -> State:
 
 
 class _RandomKeys(dict[str, Any]):
-    """Equals a dict with the same values under any keys."""
+    """A dict with random keys, which compares equal to any dict that has the same values."""
 
     __hash__ = None
 
@@ -141,14 +147,17 @@ def _common(first: Any, second: Any) -> Any:
     if isinstance(first, list) and isinstance(second, list):
         if len(first) != len(second):
             return first
-        if not all(isinstance(item, dict) for item in first):  # random values may be sorted anywhere
+        if not all(isinstance(item, dict) for item in first):  # in a sorted list, a random value can have any position
             return [ANY] * len(first)
         return [*map(_common, first, second)]
     return ANY
 
 
 def places_that_differ(first: State, second: State) -> set[Place]:
-    """Return where objects that both states have, and whose titles are unique, have different values."""
+    """Return the fields whose values differ between two states.
+
+    Only objects that are in both states and do not have a generated name are considered.
+    """
 
     def paths(mine: Any, theirs: Any, path: tuple[str | int, ...]) -> Iterator[tuple[str | int, ...]]:
         if isinstance(mine, dict) and isinstance(theirs, dict):
@@ -166,7 +175,7 @@ def places_that_differ(first: State, second: State) -> set[Place]:
 
 
 def value_at(obj: Any, path: Sequence[str | int]) -> Any:
-    """Return the value at a path; None if there is none."""
+    """Return the value at a path, or None if the path does not exist."""
     try:
         return reduce(getitem, path, obj)
     except (LookupError, TypeError):
@@ -174,7 +183,7 @@ def value_at(obj: Any, path: Sequence[str | int]) -> Any:
 
 
 def difference(expected: State, actual: State) -> list[str]:
-    """Return the lines of a diff; none if `actual` matches."""
+    """Return the lines of a diff between two states. The list is empty if `actual` matches `expected`."""
     missing, extra = [], list(actual)
     for name, pattern in expected:
         if (ANY, pattern) in extra:
@@ -192,7 +201,7 @@ def difference(expected: State, actual: State) -> list[str]:
 
 
 def patterns(lines: Sequence[str]) -> list[str]:
-    """Return the entries of `ignore` that hide the lines of a diff. Other lines are passed over."""
+    """Return the `ignore` patterns that would suppress the differences in a diff. Other lines are skipped."""
     kind, found = "", []
     for line in lines:
         if match := re.match(r"([-+ ]) (\w+)(/|$)", line):
@@ -204,7 +213,7 @@ def patterns(lines: Sequence[str]) -> list[str]:
 
 
 def changes(expected: Any, actual: Any, path: str = "") -> Iterator[str]:
-    """Yield the lines of a diff for one value. An ellipsis stands for one that is absent."""
+    """Yield the lines of a diff between two values. An absent value is passed as `...`."""
     if actual is not ... and expected == actual:
         return
     if isinstance(expected, dict) and isinstance(actual, dict):

@@ -1,4 +1,4 @@
-"""What a cluster at rest says beyond its state: which objects are ready, and which are kept on purpose."""
+"""Inspects a converged cluster to find out which objects are ready and which objects are kept on purpose."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pysedna.testing.convergence.world import Record, World
 
 
 def complete(step_record: StepRecord, world: World, ignore: Sequence[str]) -> None:
-    """Fill in the fields of a step record that follow its state."""
+    """Fill in the fields of a step record that describe the converged cluster, such as `kept`, `ready` and `stale`."""
     objects = world.objects()
     volumes = [volume for obj in objects if obj["kind"] == "Pod" for volume in obj["spec"].get("volumes", ())]
     mounted = {volume.get("persistentVolumeClaim", {}).get("claimName") for volume in volumes}
@@ -46,17 +46,21 @@ def complete(step_record: StepRecord, world: World, ignore: Sequence[str]) -> No
 
 
 def is_updated(child: Record) -> bool:
-    """Whether the controller means to keep the child as it was written."""
+    """Return whether the controller keeps the child up to date, as opposed to writing it only once."""
     return (owns := _declaration(child)) is None or owns.update
 
 
 def outlives(child: Record) -> bool:
-    """Whether the child is meant to outlive its owner."""
+    """Return whether the child is meant to outlive its owner."""
     return _retention(child) is Retention.KEEP
 
 
 def names_an_owner(child: Record, step_records: Sequence[StepRecord]) -> bool:
-    """Whether the name, a label or an annotation has the name or uid of an object that its creator has reconciled."""
+    """Return whether the child seems to belong to a specific owner.
+
+    This is the case if the child's name, labels or annotations contain the name or UID of an object of the kind that
+    the child's controller reconciles.
+    """
     versions = [obj for step_record in step_records for obj in step_record.versions]
     owners = [obj for obj in versions if child.creator and (obj["apiVersion"], obj["kind"]) == child.creator.kind]
     words = {obj["metadata"][key] for obj in owners for key in ("name", "uid")}

@@ -1,4 +1,4 @@
-"""The cluster of one run: an API server, its controllers, the time, and a record of who made each object."""
+"""The cluster of one run: an API server, the built-in controllers, a clock, and a record of who made each object."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _FOREIGN = {"type": "example.com/Audited", "status": "True", "reason": "Audited"
 
 
 class SimulatedClock(FakeClock):
-    """A clock that a wait advances at once. `shift` moves the time of day along."""
+    """A fake clock that advances immediately instead of waiting. It calls `shift` to advance the wall clock too."""
 
     def __init__(self, shift: Callable[[float], None]) -> None:
         super().__init__()
@@ -53,22 +53,25 @@ class SimulatedClock(FakeClock):
 
 @dataclass
 class Record:
-    """An object and its origin."""
+    """An object in the cluster, with information about who created it and how."""
 
     obj: Json
     creator: Controller | None
     owned: bool
-    """Whether it has ever had an owner."""
+    """Whether the object has ever had an owner."""
     manifest: Json
-    """What the steps have written to it."""
+    """The fields that the scenario's steps have written to the object."""
     request: bytes = b"{}"
-    """The body with which a controller has created it."""
+    """The body of the request with which a controller created the object."""
     created_in_step: int = 0
-    """The number of step records when it was created."""
+    """The number of step records that existed when the object was created."""
     applier: str = ""
-    """The field manager with which a step has applied it."""
+    """The field manager that a step used to write the object with server-side apply, if any."""
     repeatable: bool = True
-    """Whether creating it again restores it. That is not so for a namespace's content or an initial status."""
+    """Whether the object can be restored by creating it again.
+
+    This is false for a namespace, whose content would be lost, and for an initial object that has a status.
+    """
 
     @property
     def metadata(self) -> Json:
@@ -88,17 +91,20 @@ class Record:
 
     @property
     def conditions(self) -> list[Json]:
-        """Those of the status."""
+        """The conditions in the object's status."""
         conditions = self.obj.get("status", {}).get("conditions")
         return [each for each in conditions if isinstance(each, dict)] if isinstance(conditions, list) else []
 
     @property
     def has_foreign_condition(self) -> bool:
-        """See `World.set_foreign_condition`."""
+        """Whether the object has the condition that `World.set_foreign_condition` adds."""
         return any(each.get("type") == _FOREIGN["type"] for each in self.conditions)
 
     def edit(self) -> Json | None:
-        """Return a patch of a field that the controller has set and that a real server lets others change."""
+        """Return a patch that changes a field that the controller set, or None if there is no suitable field.
+
+        Only fields that are mutable on a real API server are considered.
+        """
         section = "data" if self.kind == ("v1", "ConfigMap") else "spec"
         for name, value in (json.loads(self.request).get(section) or {}).items():
             mutable = section == "data" or name == "replicas" or self.kind not in BUILT_IN
@@ -109,21 +115,22 @@ class Record:
 
 
 class World:
-    """Everything that survives a crash of the controller."""
+    """The simulated cluster, which holds everything that survives a crash of the controller."""
 
     def __init__(self, scenario: Scenario, clock: SimulatedClock, step_records: Sequence[StepRecord]) -> None:
         self._scenario, self._step_records = scenario, step_records
-        self._read_at_start: dict[str, dict[str, object]] = {}  # by the uid of a pod, see `_configuration`
+        # For each pod UID, the content of the pod's ConfigMaps and Secrets at the time when the pod started.
+        self._read_at_start: dict[str, dict[str, object]] = {}
         self.client = FakeClient(*scenario.objects, kinds=scenario.kinds, clock=clock)
         self.server = backend_of(self.client)
         self.records: dict[str, Record] = {}
-        """By uid, in the order of creation."""
+        """The record of each existing object by UID, in the order of creation."""
         self.deleted_kinds: set[tuple[str, str]] = set()
         """The kinds of which the user has deleted an object."""
         self.reactions = 0
-        """How often steps have played a part of the cluster, by writing a status or to a controller's object."""
+        """How often steps have acted like a controller, by writing a status or changing a controller's object."""
         self.writer: tuple[Controller | None, bytes] = (None, b"")
-        """The controller whose request is being served, and its body."""
+        """The controller whose request is being served, and the body of that request."""
         self._inputs: list[str] | None = None
         self._collected_at: int | None = None
         graph = ObjectGraph(self.server.registry)
@@ -137,7 +144,7 @@ class World:
 
     @contextmanager
     def as_user(self, inputs: list[str]) -> Iterator[None]:
-        """Attribute the changes in the block to the user, and describe them in `inputs`."""
+        """Attribute the changes made inside the block to the user, and append a line for each change to `inputs`."""
         self._inputs = inputs
         try:
             yield
@@ -151,7 +158,8 @@ class World:
         old, record.obj = record.obj, obj
         self._step_records[-1].versions.append(obj)
         deleted = event.type == "DELETED" or "deletionTimestamp" in metadata
-        # With generated names, a create that arrives late makes a duplicate. Deleting that is no damage.
+        # If an object has a generated name, a delayed create request produces a duplicate. Deleting the duplicate
+        # does not count as damage.
         may_be_duplicate = (
             record.creator and "generateName" in metadata and record.created_in_step == len(self._step_records)
         )
@@ -162,7 +170,8 @@ class World:
         if self._inputs is not None:
             self._inputs.append(f"{'delete' if deleted else 'change' if old else 'create'} {title(obj)}")
             self.reactions += bool(record.creator or (old and old.get("status") != obj.get("status")))
-            self.reactions += "orphan" in (metadata.get("finalizers") or ())  # it keeps what has been made so far
+            # An orphaning deletion also counts as a reaction, because it keeps whichever children exist at that moment.
+            self.reactions += "orphan" in (metadata.get("finalizers") or ())
             record.manifest = _with_changes(record.manifest, old, obj)
             manager = self.server.actions[-1].query.get("fieldManager") if self.server.actions else None
             for entry in json.loads(event.stored.raw)["metadata"].get("managedFields") or ():
@@ -174,7 +183,7 @@ class World:
                 self.deleted_kinds.add(record.kind)
 
     def collect_garbage(self) -> list[Record]:
-        """Run the garbage collector, and finish the deletion of namespaces. Return what is gone."""
+        """Run the garbage collector, finish the deletion of namespaces, and return the objects that were removed."""
         before = dict(self.records)
         while self._collected_at != self.server.store.version:
             self._collected_at = self.server.store.version
@@ -197,13 +206,13 @@ class World:
         return [record.obj for record in self.records.values()]
 
     def next_moves(self) -> list[workloads.Move]:
-        """Return what the cluster is about to do."""
+        """Return the requests that the cluster's own controllers would send next."""
         objects = self.objects()
         moves = workloads.moves(objects, rfc3339(time.time())) if self._scenario.workloads else ()
         return [*workloads.terminations(objects), *moves]
 
     def make(self, move: workloads.Move) -> None:
-        """Send the request of a move. If the server refuses it, the workload stays as it is."""
+        """Send a request from `next_moves`. If the server rejects the request, the workload is left unchanged."""
         with suppress(ApiError):
             workloads.send(self.client, move)
             if move.verb == "report" and move.obj["kind"] == "Pod":
@@ -215,7 +224,7 @@ class World:
         return {title(obj): obj.get("data") for obj in self.objects() if used and title(obj) in used}
 
     def stale_pods(self) -> Iterator[tuple[str, str]]:
-        """Yield the titles of running pods, each with that of a ConfigMap or Secret that has changed since."""
+        """Yield a pair of titles for each running pod and each of its ConfigMaps or Secrets that has since changed."""
         for uid, record in self.records.items():
             if (read := self._read_at_start.get(uid)) and not workloads.has_finished(record.obj):
                 for name, content in self._configuration(record.obj).items():
@@ -223,7 +232,7 @@ class World:
                         yield title(record.obj), name
 
     def restore(self) -> None:
-        """Replace the objects by what a backup has of them. The pods of workloads are not in it."""
+        """Delete all objects and recreate them as if from a backup, which omits the pods of workloads."""
         backup = [replace(record) for record in self.records.values() if record.obj["kind"] not in _NOT_RESTORED]
         deleted_kinds = set(self.deleted_kinds)
         for record in backup:
@@ -241,7 +250,7 @@ class World:
                 self.records[uid] = replace(record, obj=self.records[uid].obj)
 
     def set_foreign_condition(self, record: Record, *, present: bool) -> None:
-        """Add or remove the condition of another controller, if the schema has room for it."""
+        """Add or remove a status condition as another controller would, if the object's schema allows it."""
         conditions = [each for each in record.conditions if each.get("type") != _FOREIGN["type"]]
         conditions += [_FOREIGN | {"lastTransitionTime": rfc3339(time.time())}] * present
         with suppress(ApiError):
@@ -249,7 +258,7 @@ class World:
             self.client.resource(record.kind).patch(record.key, patch, subresource="status", field_manager="other")
 
     def shift_counters(self) -> None:
-        """Use up a uid, a generated name and some resource versions."""
+        """Consume a UID, a generated name and some resource versions, so that later objects get different values."""
         resource = self.client.resource("v1", "ConfigMap")
         resource.delete(resource.create({"metadata": {"generateName": "shift-", "namespace": "default"}}).key)
         self.deleted_kinds.clear()
@@ -261,28 +270,31 @@ class World:
                 self.client.resource(kind).patch(key, {"metadata": {"labels": {"pysedna.io/conflict": value}}})
 
     def create_again(self, record: Record) -> None:
-        """Create a deleted object as the user had written it."""
+        """Recreate a deleted object from the fields that the user had written."""
         metadata = _without(record.manifest["metadata"], *_SERVER_FIELDS)
         resource = self.client.resource(record.kind)
         manifest = _without_selector(record.manifest | {"metadata": metadata})
         with self.as_user([]):
-            if record.applier:  # or its next apply would conflict
+            if record.applier:  # after a plain create, the user's next server-side apply would get a conflict
                 resource.apply(manifest, field_manager=record.applier)
             else:
                 resource.create(manifest)
 
     def has(self, record: Record) -> bool:
-        """Whether an object exists, and is not being deleted."""
+        """Return whether the object exists and is not being deleted."""
         return record.metadata["uid"] in self.records and "deletionTimestamp" not in record.metadata
 
     def children(self, owner: Record | None = None) -> list[Record]:
-        """Return the objects that a controller could restore: it has made them for an owner, and no step wrote them."""
+        """Return the children that a controller should be able to restore, optionally only for one owner.
+
+        These are the objects that a controller created for an owner, and that no step has written to.
+        """
         uids = self.records.keys() if owner is None else {owner.metadata["uid"]}
         return [
             record
             for record in self.records.values()
             if record.creator and not record.manifest and self.has(record)
-            if not workloads.has_finished(record.obj)  # it does not run again
+            if not workloads.has_finished(record.obj)  # a finished Job or pod is not expected to run again
             if any(reference["uid"] in uids for reference in record.metadata.get("ownerReferences") or ())
             or record.metadata.get("annotations", {}).get(OWNER_UID) in uids
         ]
@@ -293,7 +305,7 @@ def _without(fields: Json, *names: str) -> Json:
 
 
 def _without_selector(obj: Json) -> Json:
-    """Return a Job without what the server has derived from its uid, and any other object as it is."""
+    """Return a Job without the selector and labels that the server generated. Other objects are returned unchanged."""
     if (obj["apiVersion"], obj["kind"]) != JOB or obj["spec"].get("manualSelector"):
         return obj
 
@@ -307,7 +319,7 @@ def _without_selector(obj: Json) -> Json:
 
 
 def _with_changes(base: Json, old: Json, new: Json) -> Json:
-    """Return `base` with the changes that lead from `old` to `new`."""
+    """Return a copy of `base` to which the differences between `old` and `new` have been applied."""
     result = {key: value for key, value in base.items() if key in new or key not in old}
     for key, value in new.items():
         if value != old.get(key):

@@ -1,6 +1,7 @@
 """`FakeBackend`: passes the requests of a `FakeClient` to an API server in memory.
 
-It adds a lock, injected failures, a record of all requests, and watch streams that wait for events.
+On top of the API server, the backend adds a lock, injected failures, a record of all requests, and watch streams that
+wait for events.
 """
 
 from __future__ import annotations
@@ -51,7 +52,9 @@ logger = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class Action:
-    """One request to a fake client. `body` is the decoded object, patch or options, as new plain data.
+    """One request that was sent to a fake client.
+
+    `body` is the object, patch or options of the request, decoded into new dicts and lists.
 
     `verb` is the Kubernetes verb: create, get, list, watch, update, patch, delete or deletecollection.
     """
@@ -83,7 +86,10 @@ class _Failure:
 
 
 class FakeBackend:
-    """Implements `Backend`. Thread-safe. `changed` is the lock of the store, and is notified after each change."""
+    """The `Backend` of a `FakeClient`. Thread-safe.
+
+    The condition variable `changed` protects the store, and is notified after each change to the store.
+    """
 
     def __init__(
         self, definitions: Iterable[Json], objects: Sequence[Json], *, clock: Clock, now: Callable[[], float]
@@ -170,7 +176,7 @@ class FakeBackend:
             self._failures.append(_Failure(verb, kind, error, times, applied))
 
     def kind(self, api_version: str, name: str) -> Kind:
-        """Return the served kind with this name or plural. Raises KindNotFoundError."""
+        """Return the served kind with this name or plural. Raises KindNotFoundError if there is none."""
         with self.changed:
             for kind in self.registry.kinds:
                 if name in (kind.resource.kind, kind.resource.plural) and kind.api_version == api_version:
@@ -209,7 +215,7 @@ class FakeBackend:
     def resolve(self, api_version: str, *, kind: str = "", plural: str = "", timeout: float | None) -> ResourceInfo:
         """See `Backend.resolve`."""
         info = _info(self.kind(api_version, kind or plural))
-        if kind and kind != info.kind:  # a real server's discovery would not find it either
+        if kind and kind != info.kind:  # a real server's discovery does not accept a plural in place of a kind either
             message = f"{kind} is the plural; the kind is {info.kind}"
             raise KindNotFoundError(message, verb="discover", resource=f"{kind} in {api_version}")
         return info
@@ -278,7 +284,10 @@ class FakeBackend:
         headers: Mapping[str, str] | None,
         timeout: float | None,
     ) -> bytes:
-        """Serves ``/version``, the health endpoints, and resources without their watches. Nothing is recorded."""
+        """Serve ``/version``, the health endpoints, and all resource requests except watches.
+
+        These requests are not recorded in `actions`.
+        """
         if method == "GET" and path == "/version":
             return b'{"major":"1","minor":"37","gitVersion":"v1.37.0-fake"}'
         if method == "GET" and path in ("/healthz", "/livez", "/readyz"):
@@ -292,7 +301,7 @@ class FakeBackend:
             return self._handle(request)
 
     def drop_idle_connections(self) -> None:
-        """See `Backend.drop_idle_connections`. There are none."""
+        """Do nothing, because a fake client has no connections. See `Backend.drop_idle_connections`."""
 
     def close(self) -> None:
         """See `Backend.close`."""
@@ -323,7 +332,7 @@ class FakeBackend:
         return None
 
     def _access_pod(self, request: Request) -> bytes:
-        """Raise unless the pod and its container exist, and return the requested lines of its log."""
+        """Return the requested lines of a pod's log. Raises ApiError unless the pod and its container exist."""
         key = ObjectKey(request.namespace, request.name)
         pod = self.store.get(self.kind("v1", "Pod").resource, key).object
         if pod.get("spec", {}).get("containers"):  # an initial object may be incomplete
@@ -341,7 +350,11 @@ class FakeBackend:
         )
 
     def _handle(self, request: ApiRequest) -> bytes:
-        """Run the coroutine of a request. Only webhooks could suspend it, so it needs no event loop."""
+        """Handle a request synchronously, and return the body of the response.
+
+        `Endpoints.handle` is a coroutine, but it suspends only to call webhooks. A fake client calls no webhooks, so
+        the coroutine finishes in one step and needs no event loop.
+        """
         warnings: list[str] = []
         try:
             self._endpoints.handle(request, warnings).send(None)
@@ -354,7 +367,7 @@ class FakeBackend:
 
 
 class FakeStream(WatchStream):
-    """A watch that waits for events in the store. Ends after `seconds`, like a server."""
+    """A watch stream that waits for events in the store. Like a real watch, it ends after `seconds`."""
 
     def __init__(
         self,
@@ -387,7 +400,7 @@ class FakeStream(WatchStream):
                 return event
 
     def poll(self, up_to: float) -> list[WatchEvent]:
-        """Return the events up to a resource version, without waiting for any."""
+        """Return the available events up to and including the resource version `up_to`, without blocking."""
         with self._condition:
             self._ready.extend(self._watch.poll())
             items = []
@@ -401,7 +414,7 @@ class FakeStream(WatchStream):
             while not self._ready and not self._ended:
                 try:
                     self._ready.extend(self._watch.poll())
-                except ApiError as error:  # the version of the stream was compacted
+                except ApiError as error:  # the resource version that the stream has reached was compacted
                     error.verb = "watch"
                     self.end(error)
                     break
@@ -418,7 +431,10 @@ class FakeStream(WatchStream):
         raise StopIteration
 
     def end(self, error: Exception | None) -> None:
-        """End the stream like a server, after the events that were already queued. The caller holds the condition."""
+        """End the stream as a server would, so that the reader still receives the events that are already queued.
+
+        The caller must hold the condition's lock.
+        """
         self._ended = True
         self._error = error
         self._on_closed(self)
@@ -452,7 +468,7 @@ def _name_in(body: Any) -> str:
 
 
 def _client_error(error: ApiError, request: Request) -> ApiError:
-    """Turn an error of the server into what a real client raises: it names the request and quotes no secrets."""
+    """Return the server's error as a real client would raise it: with the request named, and with secrets redacted."""
     is_secret = request.is_write and is_secret_path(request.path)
     status = redact_status(error.to_status(), redact_secret_message if is_secret else redact)
     error.message, error.details = status["message"], status.get("details", {})

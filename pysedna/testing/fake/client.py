@@ -27,26 +27,29 @@ _STATUS: Json = {"subresources": {"status": {}}}
 class FakeClient(Client):
     """A client of a cluster that contains only `objects`, like controller-runtime's ``pkg/client/fake``.
 
-    Defaults, validation, patches and subresources are those of `pysedna.testing.cluster.LocalCluster`, so it needs the
-    extra ``localcluster``. But no controller runs, no webhook is called, and namespaces need not exist. Uids and
-    generated names are sequential, so that tests are reproducible.
+    Defaults, validation, patches and subresources are implemented by the same code as in
+    `pysedna.testing.cluster.LocalCluster`, so this class needs the extra ``localcluster``. Unlike in a `LocalCluster`,
+    no controller runs, no webhook is called, and namespaces need not exist. UIDs and generated names are sequential,
+    so that tests are reproducible.
 
     >>> client = FakeClient({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "edge-0"}})
     >>> node = client.resource("v1", "Node").patch("edge-0", {"spec": {"unschedulable": True}})
     >>> [str(action) for action in client.writes]
     ['patch Node edge-0']
 
-    :param objects: dicts or models, with apiVersion, kind and name. They may be incomplete, such as a pod without
-        containers. What a server would set (uid, resourceVersion, creationTimestamp, defaults) is added if missing.
-        The namespace of a namespaced kind defaults to "default", as with kubectl
-    :param kinds: custom kinds to serve besides those of the objects: CustomResourceDefinitions, whose schemas are
-        enforced, or model classes and pairs, which are namespaced, have a status and accept any field. Of a
-        definition that needs a conversion webhook, only the storage version is served
-    :param clock: times out watches; by default the monotonic clock
-    :param now: returns epoch seconds, for timestamps
+    :param objects: the initial objects, as dicts or models with apiVersion, kind and name. They may be incomplete, such
+        as a pod without containers. The fields that a server would set (uid, resourceVersion, creationTimestamp,
+        defaults) are added if they are missing. The namespace of a namespaced object defaults to "default", as with
+        kubectl
+    :param kinds: custom kinds to serve in addition to the kinds of `objects`. Each item is a CustomResourceDefinition,
+        a model class, or an ``(api_version, kind)`` pair. The schema of a CustomResourceDefinition is enforced. A kind
+        given as a class or pair is namespaced, has a status subresource and accepts any field. If a
+        CustomResourceDefinition needs a conversion webhook, only its storage version is served
+    :param clock: the clock by which watches time out; by default the monotonic clock
+    :param now: a function that returns the time for timestamps, in seconds since the epoch
     :param managed_fields: keep ``metadata.managedFields`` in the returned objects
     :raises ValueError: an object lacks its apiVersion, kind or name
-    :raises TypeError: `kinds` has something else
+    :raises TypeError: an item of `kinds` is not a CustomResourceDefinition, a model class or a pair
     :raises BadRequestError: a built-in object has a value of the wrong type
     :raises InvalidError: an object has an invalid name or label
     """
@@ -71,7 +74,7 @@ class FakeClient(Client):
 
     @property
     def actions(self) -> Sequence[Action]:
-        """All requests so far, in order, including failed ones; a snapshot."""
+        """A snapshot of all requests so far, in order, including the requests that failed."""
         with self._fake.changed:
             return tuple(self._fake.actions)
 
@@ -91,16 +94,18 @@ class FakeClient(Client):
 
         :param verb: create, get, list, watch, update (or replace), patch, delete, deletecollection, or ``*`` for any
         :param kind: a kind such as "Pod", or ``*`` for any
-        :param error: what the requests raise
+        :param error: the exception that the requests raise
         :param times: how many requests fail
-        :param applied: the request takes effect, and only its response is lost
+        :param applied: let the request take effect before it fails, as if only its response were lost
         :raises ValueError: the verb is unknown, `kind` is a plural, or `times` is below 1
         """
         self._fake.fail_next(verb, kind, error, times=times, applied=applied)
 
     @checked
     def stored(self, api_version: str, kind: str, key: KeyLike | None = None) -> Sequence[Object]:
-        """Return stored objects without their managed fields, sorted by key. Bypasses `actions` and `fail_next`.
+        """Return the stored objects of a kind without their managed fields, sorted by key.
+
+        This call is not recorded in `actions`, and `fail_next` does not affect it.
 
         :param api_version: such as "apps/v1"
         :param kind: such as "Deployment"
@@ -108,51 +113,53 @@ class FakeClient(Client):
         :raises KindNotFoundError: the kind is not served
         """
         resource = self._fake.kind(api_version, kind).resource
-        wanted = None if key is None else as_key(key)
+        only_key = None if key is None else as_key(key)
         source = ObjectSource(api_version, kind, FieldCache())
         with self._fake.changed:
-            found = [item.object for item in self._fake.store.list(resource).items if wanted in (None, item.key)]
+            found = [item.object for item in self._fake.store.list(resource).items if only_key in (None, item.key)]
         return tuple(Object.from_bytes(msgspec.json.encode(with_managers(obj, None)), source=source) for obj in found)
 
     @checked
     def set_logs(self, pod: KeyLike, text: str) -> None:
-        """Set what `logs` reads for a pod, whose log is empty until then.
+        """Set the text that `logs` returns for a pod. By default, the log of a pod is empty.
 
         :param pod: an `ObjectKey` or "namespace/name"
-        :param text: the log of each of its containers
+        :param text: the log, which is the same for all containers of the pod
         """
         self._fake.logs[as_key(pod)] = text
 
     @checked
     def on_exec(self, handler: Callable[[ObjectKey, Sequence[str]], CommandResult]) -> None:
-        """Decide how commands end. By default they succeed without output. Each is recorded as ``create Pod/exec``.
+        """Set the function that determines the results of commands run with `exec`.
 
-        :param handler: called by `exec` with the key of an existing pod and the command
+        By default, commands succeed without output. Each command is recorded in `actions` as ``create Pod/exec``.
+
+        :param handler: a function that takes the key of an existing pod and the command, and returns the result
         """
         self._fake.on_exec = handler
 
     def compact(self) -> None:
-        """Remove the history, so that watches and lists from older versions raise ExpiredError."""
+        """Discard the event history, so that watches and lists from older resource versions raise ExpiredError."""
         with self._fake.changed:
             self._fake.store.compact()
             self._fake.changed.notify_all()
 
     @checked
     def drop_watches(self, error: Exception | None = None) -> None:
-        """End all open watches after their queued events.
+        """End all open watches. Each watch first delivers the events that it has already queued.
 
-        :param error: what the watches raise; without one, they end as if they had timed out
+        :param error: the exception that the watches raise; by default they end as if they had timed out
         """
         self._fake.drop_watches(error)
 
 
 def backend_of(client: FakeClient) -> FakeBackend:
-    """Return the server behind a fake client."""
+    """Return the backend of a fake client, which holds the in-memory API server."""
     return client._fake
 
 
 def _served(kind: Any) -> tuple[str, str] | Mapping[str, Any]:
-    """Return an item of ``kinds`` as a pair, or as the fields of a CustomResourceDefinition."""
+    """Return an item of ``kinds`` as an (api_version, kind) pair, or as the fields of a CustomResourceDefinition."""
     return kind_of(kind) if KIND_RULE.accepts(kind) else as_mapping(kind)
 
 
@@ -166,7 +173,11 @@ def _kind_of(obj: Mapping[str, Any]) -> tuple[str, str]:
 
 
 def _definitions(kinds: list[tuple[str, str] | Mapping[str, Any]], objects: list[Json]) -> list[Json]:
-    """Return the given definitions, and one without a schema for every other custom kind that is mentioned."""
+    """Return the CustomResourceDefinitions that a fake client must serve.
+
+    The result contains the definitions found in `kinds` and `objects`. For every other custom kind in these two lists,
+    it contains a generated definition that accepts any field.
+    """
     given = [kind for kind in kinds if not isinstance(kind, tuple)]
     given += [obj for obj in objects if _kind_of(obj)[1] == "CustomResourceDefinition" and "spec" in obj]
     defined = {(spec["group"], spec["names"]["kind"]): spec for spec in map(_spec_of, given)}
@@ -185,7 +196,7 @@ def _definitions(kinds: list[tuple[str, str] | Mapping[str, Any]], objects: list
 
 
 def _spec_of(definition: Mapping[str, Any]) -> Json:
-    """Return the spec of a definition. Like an initial object, it may lack what a server requires."""
+    """Return the spec of a CustomResourceDefinition, with defaults for required fields that the test has left out."""
     if not isinstance(definition, Mapping) or definition.get("kind") != "CustomResourceDefinition":
         raise TypeError(f"kinds: expected (api_version, kind) or a CustomResourceDefinition, got {definition!r}")
     spec = (definition.to_dict() if isinstance(definition, Object) else definition)["spec"]

@@ -25,7 +25,9 @@ class RecordedEvent:
 
 
 class FakeRecorder(EventRecorder):
-    """An `EventRecorder` that keeps every event. Thread-safe. It checks its arguments like the real one.
+    """An `EventRecorder` that keeps every event in memory. Thread-safe.
+
+    It validates its arguments in the same way as the real recorder.
 
     The counterpart of client-go's ``record.FakeRecorder``.
 
@@ -44,7 +46,7 @@ class FakeRecorder(EventRecorder):
             return list(self._events)
 
     def take(self) -> list[RecordedEvent]:
-        """Return the events since the last call."""
+        """Remove and return the events that were recorded since the last call."""
         with self._lock:
             taken, self._events = self._events, []
             return taken

@@ -1,7 +1,10 @@
-"""Server-side apply as pure functions: which manager owns which field, and what an object becomes when one is applied.
+"""Server-side apply as pure functions: field ownership, and the object that results from applying a configuration.
 
-- `schema`: how managers share the values of a type (`Schema`), from a CustomResourceDefinition or the built-in types
-- `fields`: sets of fields, and the fields in which two objects differ
-- `merging`: merges an applied configuration into an object, and removes fields from one
-- `ownership`: `metadata.managedFields` after a write or an apply, and conflicts
+In this package, a "manager" is a field manager, that is, an entry of `metadata.managedFields`.
+
+- `schema` describes whether the values of a type are owned as a whole or field by field. A `Schema` comes from a
+  CustomResourceDefinition or from the built-in types.
+- `fields` implements sets of fields, and finds the fields in which two objects differ.
+- `merging` merges an applied configuration into an object, and removes fields from an object.
+- `ownership` computes `metadata.managedFields` after a write or an apply, and detects conflicts.
 """

@@ -1,4 +1,7 @@
-"""The annotation of client-side `kubectl apply`, which lets kubectl change to server-side apply without conflicts."""
+"""Handles the annotation of client-side `kubectl apply`, so that kubectl can switch to server-side apply.
+
+The annotation records the last applied configuration. kubectl may take over the fields in it without conflicts.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,10 @@ from pysedna.testing.apiserver.apply.fields import Fields, applied_fields, compa
 from pysedna.testing.apiserver.apply.schema import Schema
 
 KUBECTL = "kubectl"
-"""The manager whose server-side apply takes over the fields of client-side apply and keeps its annotation current."""
+"""The field manager of kubectl's server-side apply.
+
+This manager takes over the fields set by client-side apply, and its requests keep the annotation up to date.
+"""
 ANNOTATION = "kubectl.kubernetes.io/last-applied-configuration"
 
 
@@ -28,7 +34,10 @@ def unchanged_fields(schema: Schema, live: Json) -> Fields:
 
 
 def annotate(obj: Json, config: Json) -> Json:
-    """Return `obj`, to which kubectl applied `config`, with a current annotation if it has one."""
+    """Return `obj` with its last-applied-configuration annotation set to `config`, which kubectl has just applied.
+
+    An object without the annotation is returned unchanged.
+    """
     metadata = obj["metadata"]
     if ANNOTATION not in (metadata.get("annotations") or {}):
         return obj

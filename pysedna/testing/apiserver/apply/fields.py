@@ -1,8 +1,8 @@
 """Sets of fields, and the fields in which two objects differ.
 
-A set is a tree as in `managedFields`, whose elements are `f:spec`, `k:{"name":"x"}` or `v:"x"`. An element with nothing
-below it is a field. One with others below it is itself a field only if "." is among them. Sets share their parts, so
-they must not be changed.
+A set of fields is a tree of dicts, as in `managedFields`. The keys are path elements such as `f:spec`, `k:{"name":"x"}`
+or `v:"x"`. An element without children is a member of the set. An element with children is itself a member only if "."
+is among its children. Different sets share subtrees, so a set must not be modified.
 """
 
 from __future__ import annotations
@@ -19,15 +19,15 @@ from pysedna.testing.apiserver.apply.schema import FREE, Schema
 Path = tuple[str, ...]
 Fields = dict[str, Any]
 FIELD: Fields = {}
-"""The tree below a field that has no others below it."""
+"""The subtree of a field that is in the set and has no children."""
 _ITSELF = {".": FIELD}
-"""The same, as other trees with a field would have it."""
+"""The equivalent of `FIELD` with an explicit ".", which can be combined with a subtree that has children."""
 ABSENT: Any = object()
-"""The value of a field that a map does not have."""
+"""A placeholder for the value of a field that is missing from a map."""
 
 
 class SchemaError(ValueError):
-    """A value does not have the schema that its type requires."""
+    """A value does not conform to the schema of its type."""
 
     def __init__(self, path: Path, problem: str) -> None:
         super().__init__(f"{format_path(path)}: {problem}" if path else problem)
@@ -37,7 +37,7 @@ class SchemaError(ValueError):
 
 
 def check_value(tree: Any) -> Fields:
-    """Return the set in a `fieldsV1` from a client. Raises ValueError if it is none."""
+    """Return the set of fields in a `fieldsV1` sent by a client. Raises ValueError if the value is malformed."""
     if not isinstance(tree, dict):
         raise ValueError(f"fieldsV1: expected an object, got {msgspec.json.encode(tree).decode()}")
     found = {element: FIELD if element == "." else check_value(below) for element, below in tree.items()}
@@ -66,7 +66,10 @@ def union(fields: Fields, others: Fields) -> Fields:
 
 
 def difference(fields: Fields, others: Fields) -> Fields:
-    """Return the fields that are not in `others`: `fields` itself if that is all of them."""
+    """Return the members of `fields` that are not in `others`.
+
+    If nothing is removed, the result is the same object as `fields`.
+    """
     result = fields
     for element, theirs in others.items():
         mine = fields.get(element)
@@ -102,7 +105,7 @@ def _element_text(element: str) -> str:
 
 
 def _by_element(schema: Schema, items: Iterable[Any], path: Path = ()) -> dict[str, list[Any]]:
-    """Return the items of a set or a list with keys by their path element. Duplicates share an element."""
+    """Group the items of a set or a keyed list by their path element. Duplicate items end up in the same group."""
     found: dict[str, list[Any]] = {}
     for item in items:
         element = element_of(schema, item, path)
@@ -114,7 +117,7 @@ def _by_element(schema: Schema, items: Iterable[Any], path: Path = ()) -> dict[s
 
 
 def element_of(schema: Schema, item: Any, path: Path = ()) -> str:
-    """Return the path element of an item of a set or a list with keys. Raises `SchemaError`."""
+    """Return the path element of an item of a set or a keyed list. Raises `SchemaError` for an invalid item."""
     if not schema.keys:
         if item is None or isinstance(item, (dict, list)):
             raise SchemaError(path, "a set may hold scalars only")
@@ -146,15 +149,15 @@ def _go_json(value: Any) -> str:
 
 
 def applied_fields(schema: Schema, config: Json) -> Fields:
-    """Return the fields that an applied configuration sets. Raises `SchemaError`."""
+    """Return the fields that an applied configuration sets. Raises `SchemaError` if it violates the schema."""
     return _collect_applied(schema, config, (), itself=False) or {}
 
 
 def _collect_applied(schema: Schema, value: Any, path: Path, *, itself: bool) -> Fields | None:
-    """Return the tree below a value of a configuration, or None if it sets no fields.
+    """Return the subtree for one value of an applied configuration, or None if the value sets no fields.
 
-    A map or list with fields below it is `itself` a field only if its parent does not declare it, such as an item of a
-    list.
+    `itself` says whether a map or list that has children is also a member of the set in its own right. This is the case
+    only if the schema of its parent does not declare it by name, for example if the value is an item of a list.
     """
     form = schema.form(value)
     if not schema.allows(form):
@@ -183,7 +186,7 @@ def _collect_applied(schema: Schema, value: Any, path: Path, *, itself: bool) ->
 
 
 def with_declared_parents(schema: Schema, fields: Fields) -> Fields:
-    """Return `fields` and the declared fields that contain them."""
+    """Return `fields`, plus those of their ancestors that the schema declares by name."""
     result = {}
     for element, below in fields.items():
         if below:
@@ -201,7 +204,10 @@ def with_declared_parents(schema: Schema, fields: Fields) -> Fields:
 
 
 def compare(schema: Schema, old: Json, new: Json) -> tuple[Fields, Fields]:
-    """Return the fields that a new object changes or adds, and those that it removes. Raises `SchemaError`."""
+    """Return two sets: the fields that `new` changes or adds, and the fields that `new` removes.
+
+    Raises `SchemaError` if an object violates the schema.
+    """
     changed: Fields = {}
     removed: Fields = {}
     if old != new:
@@ -237,7 +243,7 @@ def _compare_lists(schema: Schema, old: list[Any], new: list[Any], changed: Fiel
 
 
 def _compare(schema: Schema, old: Any, new: Any, element: str, changed: Fields, removed: Fields) -> None:
-    """Add the fields in which two different values differ, below `element`."""
+    """Compare two unequal values, and record the differing fields in `changed` and `removed` under `element`."""
     form = schema.form(old)
     if form != schema.form(new):
         removed[element] = _all_fields(schema, old)
@@ -258,7 +264,7 @@ def _compare(schema: Schema, old: Any, new: Any, element: str, changed: Fields, 
 
 
 def _all_fields(schema: Schema, value: Any) -> Fields:
-    """Return the tree below a value that is a field with all its parts, whatever form they have."""
+    """Return the subtree that contains a value itself and all fields in it, whether or not they match the schema."""
     tree = {".": FIELD}
     if value and isinstance(value, dict) and not schema.is_whole("map"):
         declared, rest = schema.fields, schema.rest or FREE
@@ -275,5 +281,5 @@ def _all_fields(schema: Schema, value: Any) -> Fields:
 
 
 def _all_fields_of_item(schema: Schema, items: list[Any]) -> Fields:
-    """Return the tree below an item of a list. Duplicate items are one field."""
+    """Return the subtree for the list items that have the same path element. Duplicates count as one atomic field."""
     return _all_fields(schema, items[0]) if len(items) == 1 else FIELD

@@ -1,4 +1,4 @@
-"""The managers of an object: reads and writes `metadata.managedFields`."""
+"""Reads and writes `metadata.managedFields`, the list of an object's field managers."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ _OLDEST = "ancient-changes"
 
 
 class Identity(NamedTuple):
-    """Identifies a manager. `version` is empty for operation Apply, whose entry is the same for all API versions."""
+    """Identifies a field manager.
+
+    `version` is empty if the operation is Apply, because such a manager has one entry for all API versions.
+    """
 
     manager: str
     operation: str
@@ -24,7 +27,7 @@ class Identity(NamedTuple):
 
 
 class ManagedFieldsEntry(NamedTuple):
-    """What a manager owns."""
+    """The fields that a manager owns, with the API version and the time of the manager's write."""
 
     fields: Fields
     version: str
@@ -35,12 +38,15 @@ Managers = Mapping[Identity, ManagedFieldsEntry]
 
 
 class ManagedFields(list[Json]):
-    """`metadata.managedFields` that remembers the managers it was written from. It must not be changed."""
+    """A `metadata.managedFields` list that also keeps its parsed form, `managers`. It must not be modified."""
 
     managers: Managers
 
     def __deepcopy__(self, memo: dict[int, Any]) -> list[Json]:
-        """Return an ordinary list that shares nothing, not even with itself, because copies are made to be changed."""
+        """Return a copy as an ordinary list, because the caller may modify the copy.
+
+        The original uses the same subtree objects in several places. In the copy, every subtree is a separate object.
+        """
         copied: list[Json] = msgspec.json.decode(msgspec.json.encode(self))
         return copied
 
@@ -62,7 +68,7 @@ def read(entries: Any) -> Managers:
 
 
 def encode(managers: Managers) -> ManagedFields:
-    """Return `metadata.managedFields`, ordered like the API server does: appliers first, then by time and name."""
+    """Return `metadata.managedFields` in the API server's order: Apply entries first, then by time and name."""
     ordered = sorted(managers.items(), key=_order)
     result = ManagedFields(_encode_entry(identity, entry) for identity, entry in ordered)
     result.managers = managers
@@ -85,7 +91,7 @@ def _encode_entry(identity: Identity, entry: ManagedFieldsEntry) -> Json:
 
 
 def cap_managers(managers: Managers) -> Managers:
-    """Return at most ten managers with operation Update; the oldest of them are merged into "ancient-changes"."""
+    """Return the managers with at most ten Update entries, by merging the oldest entries into "ancient-changes"."""
     updaters = [identity for identity in managers if identity.operation == "Update"]
     excess = len(updaters) - _MAX_UPDATERS
     if excess <= 0:

@@ -10,7 +10,7 @@ from pysedna.testing.apiserver.apply.schema import FREE, Schema
 
 
 def merge(schema: Schema, live: Any, config: Any) -> Any:
-    """Return `live` with all values of `config`. Raises `SchemaError` if a list has two items with the same key."""
+    """Return `live` with `config` merged into it. Raises `SchemaError` if a list has two items with the same key."""
     if config is ABSENT:
         return live
     live = None if live is ABSENT else live
@@ -32,9 +32,10 @@ def _merge_map(schema: Schema, live: Json, config: Json) -> Json:
 
 
 def _merge_list(schema: Schema, live: list[Any], config: list[Any]) -> list[Any]:
-    """Merge the items with the same key.
+    """Merge two lists, combining the items that have the same key.
 
-    Applied items are in the order of `config`. Another item stays before the next item that both lists have.
+    The applied items appear in the order of `config`. An item that only `live` has stays in front of the next item
+    that both lists have.
     """
     assert schema.items is not None
     applied: Json = {}
@@ -63,7 +64,7 @@ def _merge_list(schema: Schema, live: list[Any], config: list[Any]) -> list[Any]
 
 
 def remove_fields(schema: Schema, value: Any, fields: Json) -> Any:
-    """Return `value` without `fields`, a tree like `fieldsV1`. A map or list that loses all its parts becomes None."""
+    """Return `value` without `fields`, which is a tree like `fieldsV1`. A map or list left empty becomes None."""
     form = schema.form(value)
     if not value or schema.is_whole(form):
         return value
@@ -88,5 +89,5 @@ def remove_fields(schema: Schema, value: Any, fields: Json) -> Any:
 
 
 def _has_fields_below(node: Json) -> bool:
-    """Whether only fields below this one are in the set."""
+    """Return whether the set contains children of this node, but not the node itself."""
     return bool(node) and "." not in node

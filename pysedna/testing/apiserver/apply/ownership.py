@@ -1,7 +1,7 @@
-"""Who owns which fields after a write, and what an object becomes when a manager applies a configuration.
+"""Computes which field manager owns which fields after a write, and the object that results from an apply.
 
-These are the rules of the API server, except for one fault of it: scaling a workload to its current size does not take
-`replicas` from its owner.
+The rules are the same as in the real API server, except that one of its bugs is not reproduced: here, scaling a
+workload to its current size does not take `replicas` away from the manager that owns it.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ BEFORE_FIRST_APPLY = "before-first-apply"
 
 
 class Writer(NamedTuple):
-    """The manager that writes, the subresource that it writes to, and the time."""
+    """Describes a write: its field manager, the subresource that it writes to, and its time."""
 
     manager: str
     subresource: str
@@ -55,7 +55,7 @@ class Conflict(NamedTuple):
 
     @property
     def message(self) -> str:
-        """Name the owner, as the API server does."""
+        """The conflict message, which names the owner in the same words as the API server."""
         owner = self.owner
         subresource = f' with subresource "{owner.subresource}"' if owner.subresource else ""
         version = f" using {owner.version}" if owner.operation == "Update" else ""
@@ -63,7 +63,7 @@ class Conflict(NamedTuple):
 
 
 class ConflictsError(Exception):
-    """An apply would change fields that other managers own. `causes` are those of the `Status` in the response."""
+    """An apply would change fields that other managers own. `causes` holds the causes for the response's `Status`."""
 
     def __init__(self, conflicts: Iterable[Conflict]) -> None:
         found = [(conflict.message, format_path(conflict.path)) for conflict in sorted(conflicts)]
@@ -83,7 +83,7 @@ class ConflictsError(Exception):
 def update(schema: Schema, live: Json | None, new: Json, managers: Managers, writer: Writer) -> Managers:
     """Return the managers after a create (`live` is None), replace or patch.
 
-    The writer takes the fields that it changes from all others.
+    The writer becomes the owner of the fields that it changes, and all other managers lose these fields.
     """
     changed, removed = compare(schema, _empty(schema, new) if live is None else live, new)
     if not changed and not removed:
@@ -91,7 +91,7 @@ def update(schema: Schema, live: Json | None, new: Json, managers: Managers, wri
     mine = difference(changed, _UNOWNED)
     scaled = writer.subresource == "scale"
     if scaled and all(difference(entry.fields, changed) is entry.fields for entry in managers.values()):
-        mine = {}  # scaling does not make an owner for a field that had none
+        mine = {}  # a write to the scale subresource does not take ownership of a field that had no owner
     result = _release(managers, changed, removed)
     if mine:
         version = new["apiVersion"]
@@ -107,7 +107,7 @@ def _empty(schema: Schema, obj: Json) -> Json:
 
 
 def _release(managers: Managers, changed: Fields, removed: Fields) -> dict[Identity, ManagedFieldsEntry]:
-    """Return the managers without these fields; those that own nothing else are dropped."""
+    """Return the managers without the changed and removed fields. A manager left with no fields is dropped."""
     result = {}
     for identity, entry in managers.items():
         kept = difference(difference(entry.fields, changed), removed)
@@ -119,10 +119,13 @@ def _release(managers: Managers, changed: Fields, removed: Fields) -> dict[Ident
 def apply(
     schema: Schema, live: Json | None, config: Json, managers: Managers, writer: Writer, *, force: bool
 ) -> tuple[Json, Managers]:
-    """Return what `live` becomes when the writer applies `config`, and its managers.
+    """Apply `config` to `live`, and return the resulting object and its managers.
 
-    The writer owns exactly the fields in `config`. A field that it applied before, does not apply now, and that no
-    other manager owns, is removed. Raises `ConflictsError` unless `force` is set, and `SchemaError`.
+    Afterwards, the writer owns exactly the fields in `config`. If the writer applied a field earlier and omits it now,
+    the field is removed from the object, unless another manager owns it.
+
+    Raises `ConflictsError` if the apply changes fields of other managers and `force` is not set. Raises `SchemaError`
+    if `config` violates the schema.
     """
     if live is not None and not managers:
         managers = update(schema, None, live, {}, writer._replace(manager=BEFORE_FIRST_APPLY))

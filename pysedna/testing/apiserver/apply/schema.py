@@ -1,4 +1,4 @@
-"""`Schema`: the values that a field may have, and whether managers own them as a whole or in parts."""
+"""`Schema`: the values that a field may have, and whether field managers own such a value as a whole or in parts."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ Form = Literal["map", "list", "scalar"]
 
 
 class Schema:
-    """The schema of a value. It may be a map, a list, a scalar, or any of several of these."""
+    """The schema of a value. A schema allows a map, a list, a scalar, or several of these three forms."""
 
     __slots__ = ("atomic", "defaults", "empty", "fields", "is_map", "items", "keys", "rest", "scalar")
 
@@ -35,24 +35,27 @@ class Schema:
         """Whether a map is owned as a whole."""
         self.fields: dict[str, Schema] = {}
         self.rest = rest
-        """The schema of fields that are not in `fields`, if a map may have any."""
+        """The schema of the fields that are not declared in `fields`, or None if the map may not have such fields."""
         self.defaults: Json = {}
         """The defaults of the fields that can be keys of a list."""
         self.empty: Json = {}
-        """Of an object: the fields that exist even if no manager has set them."""
+        """In the schema of a whole object, the fields that exist even if no manager has set them."""
 
     def form(self, value: Any) -> Form:
-        """Return what a value is. Null is an empty value of the form that it should have."""
+        """Return whether a value is a map, a list or a scalar. For null, return the form that the schema expects."""
         if value is None:
             return "map" if self.is_map else "scalar" if self.scalar else "list"
         return "map" if isinstance(value, dict) else "list" if isinstance(value, list) else "scalar"
 
     def allows(self, form: Form) -> bool:
-        """Whether a value may have this form."""
+        """Return whether the schema allows a value of this form."""
         return self.is_map if form == "map" else self.scalar if form == "scalar" else self.items is not None
 
     def is_whole(self, form: Form) -> bool:
-        """Whether a value of this form is one field, without fields below it, like all values of a wrong form."""
+        """Return whether a value of this form is atomic, that is, owned as a single field without children.
+
+        A value of a form that the schema does not allow is always atomic.
+        """
         if form == "map":
             return self.atomic or not self.is_map
         return form == "scalar" or self.keys is None
@@ -67,12 +70,12 @@ ANY = Schema(scalar=True, is_map=True, atomic=True)
 """Any value, owned as a whole."""
 ANY.items = ANY.rest = ANY
 FREE = Schema(scalar=True, is_map=True, items=ANY)
-"""Any value: managers share the fields of maps, and own lists as a whole."""
+"""Any value. The fields of a map are owned individually, whereas a list is owned as a whole."""
 FREE.rest = FREE
 
 
 def custom_schema(openapi: Mapping[str, Any] | None, metadata: Schema) -> Schema:
-    """Return the schema of a custom resource from its openAPIV3Schema, if it has one."""
+    """Return the `Schema` of a custom resource, given its openAPIV3Schema or None if it has no schema."""
     schema = Schema(is_map=True, rest=FREE) if openapi is None else _convert(openapi, metadata, preserve=False)
     schema.is_map = True
     schema.fields |= _object_fields(metadata)
@@ -84,7 +87,7 @@ def _object_fields(metadata: Schema) -> dict[str, Schema]:
 
 
 def _convert(openapi: Mapping[str, Any], metadata: Schema, *, preserve: bool) -> Schema:
-    """`preserve` is whether an enclosing schema preserves unknown fields."""
+    """Convert an OpenAPI schema to a `Schema`. `preserve` says whether an enclosing schema preserves unknown fields."""
     preserve = preserve or bool(openapi.get("x-kubernetes-preserve-unknown-fields"))
     type_ = "" if openapi.get("x-kubernetes-int-or-string") else openapi.get("type", "")
     if type_ in ("boolean", "integer", "number", "string"):

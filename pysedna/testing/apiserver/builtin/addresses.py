@@ -11,10 +11,10 @@ _SIZE = (1 << 22) - 1  # without the last address of 127.0.0.0/8, the broadcast 
 
 
 def loopback_address(block: int, seed: str, taken: Iterable[str]) -> str:
-    """Return an unused address of a block, chosen by `seed`.
+    """Return an address in `block` that is not in `taken`. The choice is derived from `seed`.
 
-    Clusters on the same machine do not know each other's addresses. With seeds such as uids, two of them hardly ever
-    choose the same one.
+    Clusters on the same machine do not know each other's addresses. If the seeds are random values such as UIDs, two
+    clusters hardly ever choose the same address.
     """
     used, first = set(taken), zlib.crc32(seed.encode())
     numbers = ((first + step) % _SIZE for step in range(_SIZE))

@@ -7,7 +7,10 @@ from pysedna.testing.apiserver.store.types import ResourceType, Stored
 
 
 def bind_pod(resource: ResourceType, pod: Stored, binding: Json, now: float) -> Json:
-    """Return the pod with the node from a Binding. Raises ConflictError if it already has one or is being deleted."""
+    """Return the pod assigned to the node that a Binding names.
+
+    Raises ConflictError if the pod already has a node or is being deleted.
+    """
     obj, name = pod.object, pod.key.name
     if binding["metadata"].get("name") != name:
         raise BadRequestError("name in URL does not match name in Binding object")

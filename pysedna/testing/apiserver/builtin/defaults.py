@@ -1,7 +1,7 @@
-"""Default values for the built-in kinds, as far as kubectl and controllers use them.
+"""Default values for the built-in kinds. Only the defaults that kubectl and controllers rely on are implemented.
 
-`set_defaults` adds those that belong to the writer of an object, `set_server_fields` those that the API server adds
-when it stores the object, and that have no owner.
+`set_defaults` adds the defaults that are owned by the field manager that writes the object. `set_server_fields` adds
+the values that the API server sets when it stores the object, which no field manager owns.
 """
 
 import base64
@@ -24,7 +24,7 @@ _POD_SPEC = {
 }
 _PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
 _FILES = ("configMap", "downwardAPI", "projected", "secret")
-"""Volumes whose files have a mode."""
+"""The volume sources that have a `defaultMode` for their files."""
 
 
 def set_defaults(resource: ResourceType, obj: Json) -> Json:
@@ -35,16 +35,19 @@ def set_defaults(resource: ResourceType, obj: Json) -> Json:
 
 
 def set_server_fields(resource: ResourceType, obj: Json) -> Json:
-    """Return an object that has its defaults with the values that admission and storage add."""
+    """Return the object with the values that admission and storage add. The object must already have its defaults."""
     name = type_of(resource.api_version, resource.kind)
     if name is not None:
-        obj = {**empty(name), **obj}  # the status of a new object was dropped
+        obj = {**empty(name), **obj}  # put back an empty status, because the store drops the status of a new object
     complete = _COMPLETIONS.get(resource.qualified)
     return obj if complete is None else complete(obj)
 
 
 def _default_at(value: Any, path: str, default: _Default) -> Any:
-    """Set defaults in the object at a dotted path, if it exists. The path continues in all items of a list."""
+    """Set defaults in the object at a dotted path, if that object exists.
+
+    If the path leads through a list, the rest of the path is followed in every item of the list.
+    """
     if isinstance(value, list):
         return [_default_at(item, path, default) for item in value]
     if not path:
@@ -158,7 +161,7 @@ def _job(obj: Json) -> Json:
 
 
 def set_job_selector(job: Json) -> Json:
-    """Return a new Job with the labels and the selector that identify its pods, unless it brings its own ones."""
+    """Return a new Job with the generated labels and selector that identify its pods, unless it sets manualSelector."""
     metadata, spec = job["metadata"], job["spec"]
     if spec["manualSelector"]:
         return job
@@ -217,7 +220,7 @@ def _secret(obj: Json) -> Json:
 
 def _namespace(obj: Json) -> Json:
     metadata = obj["metadata"]
-    if not metadata.get("name"):  # it will be generated
+    if not metadata.get("name"):  # the name will be generated later
         return obj
     labels = {**(metadata.get("labels") or {}), "kubernetes.io/metadata.name": metadata["name"]}
     return {**obj, "metadata": {**metadata, "labels": labels}}
@@ -315,7 +318,10 @@ _DEFAULTS: dict[str, dict[str, _Default]] = {
     "storageclasses.storage.k8s.io": {"": {"reclaimPolicy": "Delete", "volumeBindingMode": "Immediate"}},
     "validatingadmissionpolicies.admissionregistration.k8s.io": _ADMISSION_POLICY,
 }
-"""For each resource, the defaults at dotted paths of a decoded object, in order (`pkg/apis/*/v1/defaults.go`)."""
+"""For each resource, the defaults to set in a decoded object, by dotted path and in the order of application.
+
+The source is `pkg/apis/*/v1/defaults.go` in Kubernetes.
+"""
 _COMPLETIONS: dict[str, Callable[[Json], Json]] = {
     "namespaces": _complete_namespace,
     "persistentvolumeclaims": _complete_volume,

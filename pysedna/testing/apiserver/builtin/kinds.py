@@ -11,7 +11,7 @@ from pysedna.testing.apiserver.store.types import ResourceType
 
 @dataclass(frozen=True, slots=True)
 class BuiltIn:
-    """A built-in kind. `subresources` are those that an API server serves and this project supports."""
+    """A built-in kind. `subresources` lists only the subresources that this project supports."""
 
     resource: ResourceType
     short_names: tuple[str, ...]

@@ -1,7 +1,8 @@
 """Decodes objects of built-in kinds like the API server, by their Go types.
 
-A value of the wrong JSON type raises a 400 error, null counts as absent, and unknown fields are dropped. The result has
-the form that Go gives to such an object: structs exist even if they are empty, and most other empty fields do not.
+A value of the wrong JSON type raises a 400 error, null counts as absent, and unknown fields are dropped. The result
+looks as if Go had encoded the object again: struct fields are present even if they are empty, and most other empty
+fields are omitted.
 """
 
 from __future__ import annotations
@@ -30,29 +31,31 @@ _MICRO_TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{6}(Z|[+-]\d\d:\d\d
 _BAD_QUANTITY = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'"
 _JSON_NAMES = {str: "string", int: "number", float: "number", bool: "bool", list: "array", dict: "object"}
 _ZERO: dict[str, Any] = {"string": "", "[]uint8": "", "bool": False, "int32": 0, "int64": 0, "float64": 0.0}
-"""The value for null in a list or map; an empty object for all other types."""
+"""The zero values that replace a null item of a list or map. For all other types, null becomes an empty object."""
 _ZERO_STRUCTS = {"intstr.IntOrString": 0, "meta.v1.MicroTime": None, "meta.v1.Time": None, "resource.Quantity": "0"}
-"""Structs that are encoded as a scalar."""
+"""The zero values of the Go structs that are encoded as a scalar in JSON."""
 _UNCHECKED = {"string": str, "bool": bool}
-"""Every value of such a class is valid."""
+"""The Go types for which every value of the given Python class is valid, so that no reader has to be called."""
 
 
 Place: TypeAlias = "tuple[Place | list[str], str | int, str]"
-"""The position of a value in an object: that of the value around it, its field or index, and the type with this field.
+"""The position of a value in an object, as a tuple of three items.
 
-Around the object itself is the list of the unknown fields dropped so far.
+The items are the `Place` of the enclosing value, the value's field name or index, and the Go type that declares the
+field. The top-level object has no enclosing value, so its first item is the list of the unknown fields dropped so far.
 """
 
 
 class _Unreadable(Exception):
-    """An error message of Go's decoder."""
+    """A value cannot be decoded. The message has the same wording as in Go's decoder."""
 
 
 def read(resource: ResourceType, obj: Json, old: Json | None = None) -> tuple[Json, list[str]]:
     """Return a copy of an object as the API server decodes it, and the paths of the dropped fields.
 
-    A patched object shares fields with `old`, which are not decoded again. For custom resources only the metadata is
-    decoded; the rest depends on their schema. Raises BadRequestError.
+    After a patch, `obj` shares its unchanged fields with `old`, and these fields are not decoded again. For custom
+    resources only the metadata is decoded, because the other fields depend on the CRD's schema. Raises BadRequestError
+    if a value cannot be decoded.
     """
     dropped: list[str] = []
     type = type_of(resource.api_version, resource.kind)
@@ -121,8 +124,10 @@ def _with_addresses(status: Json) -> Json:
 
 @cache
 def _plan(type: str) -> dict[str, tuple[Reader, builtins.type | None, bool]]:
-    """Return for each field of a type: its reader, the Python class that needs none, and whether it is omitted if it is
-    empty.
+    """Return how to decode each field of a Go type.
+
+    Each tuple holds the field's reader, the Python class whose values can skip the reader (or None), and whether the
+    field is omitted when it is empty.
     """
     return {
         name: (
@@ -136,9 +141,10 @@ def _plan(type: str) -> dict[str, tuple[Reader, builtins.type | None, bool]]:
 
 @cache
 def empty(type: str) -> Json:
-    """Return an empty object as Go encodes it: with its structs, and its scalars without `omitempty`.
+    """Return the zero value of a struct as Go encodes it, with its nested structs and its scalars without `omitempty`.
 
-    Go also has null for lists and maps without `omitempty`. They are left out, because clients in Python expect none.
+    Go also writes null for the lists and maps that lack `omitempty`. These nulls are left out here, because Python
+    clients do not expect them.
     """
     found: Json = {}
     for name, field in (fields(type) or {}).items():
@@ -228,7 +234,10 @@ def _quantity(value: Any, place: Place) -> Any:
 
 
 def _managed_fields(value: Any, place: Place) -> Any:
-    """Return the list itself: it is long, seldom changed, and checked by `pysedna.testing.apiserver.apply.managers`."""
+    """Check that `managedFields` is a list, and return it without decoding its entries.
+
+    The list is long and seldom changes, and `pysedna.testing.apiserver.apply.managers` validates its entries.
+    """
     if not isinstance(value, list):
         raise _mismatch(value, place, _MANAGED_FIELDS)
     return value
@@ -246,7 +255,10 @@ def _bytes(value: Any, place: Place) -> Any:
 
 
 def _nested_schema(value: Any, place: Place) -> Any:
-    """Read a schema that could also be a list or a bool. Go decodes it separately, and reports no unknown fields."""
+    """Decode a field that holds either a JSON schema or something else (a list or a bool).
+
+    Go decodes such a field separately and does not report its unknown fields, so they are not reported here either.
+    """
     return _reader(_SCHEMA)(value, ([], _path(place), _SCHEMA)) if isinstance(value, dict) else value
 
 
@@ -255,7 +267,10 @@ def _anything(value: Any, place: Place) -> Any:
 
 
 def _path(place: Place, *, indexes: bool = True) -> str:
-    """Return the path, such as `spec.containers[0].image`. Go's decoder omits the indexes."""
+    """Return the path of a place, such as `spec.containers[0].image`.
+
+    With `indexes=False`, list indexes are omitted, as in the messages of Go's decoder.
+    """
     around, name, _ = place
     if isinstance(around, list):
         return str(name)
@@ -283,7 +298,7 @@ def _mismatch(value: Any, place: Place, type: str) -> _Unreadable:
 
 
 def _short(type: str) -> str:
-    """`core.v1.EnvVar` -> `EnvVar`."""
+    """Return the name of a type without its package: `core.v1.EnvVar` -> `EnvVar`."""
     return type.rpartition(".")[2]
 
 
@@ -307,4 +322,4 @@ _SPECIAL: dict[str, Reader] = {
     "resource.Quantity": _quantity,
     "string": _scalar("string", str),
 }
-"""Types that are not encoded as a JSON object with their fields."""
+"""The readers for Go types with special decoding, which are not read as an ordinary struct, list or map."""

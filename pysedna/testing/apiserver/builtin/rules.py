@@ -1,6 +1,6 @@
-"""The store's hooks for built-in kinds: completion, validation, and the deletion of namespaces.
+"""The store's hooks for built-in kinds: they add server-set fields, validate objects, and handle namespace deletion.
 
-The embedded cluster and `FakeClient` both use them, so they reject the same objects with the same messages.
+The embedded cluster and `FakeClient` both use these hooks, so both reject the same objects with the same messages.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from pysedna.testing.apiserver.store.types import Hooks, ResourceType
 
 
 def hooks(resource: ResourceType, store: Store) -> Hooks:
-    """Return the hooks of a kind, for objects that have their defaults.
+    """Return the store's hooks for a kind. The hooks expect objects that already have their defaults.
 
     For custom resources only the metadata is validated.
     """
@@ -42,7 +42,7 @@ def hooks(resource: ResourceType, store: Store) -> Hooks:
 
 
 def _check(resource: ResourceType, obj: Json, old: Json | None) -> None:
-    """Raise InvalidError for all problems; an update may keep those that the old object already had."""
+    """Raise InvalidError with all problems of the object. On update, ignore problems that `old` already had."""
     if old is not None and _rest(obj) == _rest(old):
         problems = list(metadata_problems(resource, obj["metadata"]))
     else:
@@ -59,7 +59,7 @@ def _problems(resource: ResourceType, obj: Json, old: Json | None) -> list[Field
 
 
 def _rest(obj: Json) -> Json:
-    """Return what `spec_problems` depends on."""
+    """Return the object without metadata and status, which leaves the part that `spec_problems` checks."""
     return {**obj, "metadata": None, "status": None}
 
 
@@ -68,7 +68,7 @@ def _mark_terminating(namespace: Json) -> Json:
 
 
 def _with_address(services: ResourceType, service: Json, old: Json | None, store: Store) -> Json:
-    """Return the service with a cluster IP: its old one, or a free one."""
+    """Return the Service with a cluster IP. If it has none, keep its previous IP or allocate a free address."""
     spec = service["spec"]
     if spec["type"] == "ExternalName" or spec.get("clusterIP"):
         return service

@@ -1,4 +1,4 @@
-"""How managers share the fields of built-in objects, from the table of their types."""
+"""Builds the server-side apply schemas of the built-in kinds from the table of their Go types."""
 
 from __future__ import annotations
 
@@ -17,13 +17,16 @@ _ANYTHING = {"meta.v1.FieldsV1": ANY, "runtime.RawExtension": ANY} | {
     f"apiextensions.v1.{name}": FREE
     for name in ("JSON", "JSONSchemaPropsOrArray", "JSONSchemaPropsOrBool", "JSONSchemaPropsOrStringArray")
 }
-"""Types of arbitrary values. All others without fields are scalars."""
+"""The schemas of the Go types that hold arbitrary JSON. All other types without fields are scalars."""
 _KEY_DEFAULTS = {"string": "", "int32": 0, "int64": 0, "bool": False}
-"""The value of a required field that is missing in the key of a list."""
+"""The value to assume when a list item lacks a required field that is part of its key, by the field's type."""
 
 
 def schema_of(resource: ResourceType) -> Schema:
-    """Return the schema of a kind. Without a schema, managers share the fields of all maps of a custom resource."""
+    """Return the server-side apply schema of a kind.
+
+    If a custom resource has no schema, the fields of all its maps are owned individually.
+    """
     if resource.schema is not None:
         return resource.schema()
     name = type_of(resource.api_version, resource.kind)
@@ -46,7 +49,10 @@ def _built_in(type: str) -> Schema:
 
 
 def _empty(type: str) -> Json:
-    """Return an empty object with the lists and maps that are null in Go, because these fields always exist."""
+    """Return the fields that an object of this type has even if no manager has set them.
+
+    Unlike `empty`, this includes the lists and maps that Go encodes as null.
+    """
     found = dict(empty(type))
     for name, field in (fields(type) or {}).items():
         if isinstance(found.get(name), dict):
@@ -57,7 +63,10 @@ def _empty(type: str) -> Json:
 
 
 def _struct(type: str, known: dict[str, Schema]) -> Schema:
-    """Return the schema of a type with fields. `known` has those that were begun, because types may be recursive."""
+    """Return the schema of a Go struct.
+
+    Types may be recursive, so `known` holds the schemas that are already built or still being built.
+    """
     schema = known.get(type)
     if schema is None:
         schema = known[type] = Schema(is_map=True, atomic=is_atomic(type))

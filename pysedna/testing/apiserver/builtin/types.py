@@ -1,8 +1,8 @@
-"""The types of the built-in kinds: what an API server knows of each field.
+"""The Go types of the built-in kinds, with the properties of each field that an API server needs.
 
-The table `types.json` is derived from the Go types and OpenAPI definitions of Kubernetes (Apache-2.0);
-tests/kube/built_in_types.py generates it. A type lists its fields as `NAME: "NUMBER TYPE WORDS..."`; the words are the
-attributes of `FieldType`. The file is read on first use.
+The table `types.json` is derived from the Go types and OpenAPI definitions of Kubernetes (Apache-2.0), and is generated
+by tests/kube/built_in_types.py. In the table, a type lists its fields as `NAME: "NUMBER TYPE WORDS..."`, where WORDS
+names the attributes of `FieldType` that are set. The file is read on first use.
 """
 
 from __future__ import annotations
@@ -24,24 +24,29 @@ class FieldType:
     """The Go type without its pointer: a scalar (`string`, `int32`, `int64`, `float64`, `bool`), `[]uint8`, `[]TYPE`,
     `map[string]TYPE`, or the name of another type, such as `core.v1.Container` or `meta.v1.Time`."""
     pointer: bool = False
-    """Whether Go tells an unset value from a zero one."""
+    """Whether the Go field is a pointer, so that an unset value differs from the zero value."""
     numbers: tuple[int, ...] = ()
-    """The field number in protobuf, after those of the messages around it that JSON does not have. Empty if the field
-    is not in protobuf."""
+    """The protobuf field numbers that lead to this field, or an empty tuple if the field is not in protobuf.
+
+    The last number is the field's own. Any numbers before it belong to enclosing messages that JSON inlines.
+    """
     always: bool = False
-    """Whether JSON has the field even if it is empty: it lacks Go's `omitempty`."""
+    """Whether the field lacks Go's `omitempty`, so that it appears in JSON even if it is empty."""
     omitzero: bool = False
     """Whether JSON omits the field if it is a zero struct."""
     required: bool = False
-    """Whether the OpenAPI requires the field."""
+    """Whether the OpenAPI definition requires the field."""
     keys: tuple[str, ...] = ()
-    """Apply merges this list by item; these fields identify an item."""
+    """The fields that identify an item, if server-side apply merges this list item by item."""
     set: bool = False
-    """Apply merges this list of scalars as a set. Lists with neither `keys` nor `set` are replaced as a whole."""
+    """Whether server-side apply merges this list of scalars as a set.
+
+    A list with neither `keys` nor `set` is replaced as a whole.
+    """
     atomic: bool = False
-    """Apply replaces this object as a whole."""
+    """Whether server-side apply replaces the object in this field as a whole."""
     default: str = ""
-    """The default value, if the OpenAPI has one that is not empty."""
+    """The default value, if the OpenAPI definition has a default that is not empty."""
 
 
 def type_of(api_version: str, kind: str) -> str | None:
@@ -54,14 +59,14 @@ def type_of(api_version: str, kind: str) -> str | None:
 def fields(type: str) -> Mapping[str, FieldType] | None:
     """Return the fields of a type by their JSON names, or None for a type without fields.
 
-    A type with one field named "" has the JSON form of that field.
+    If a type has a single field named "", the type is encoded in JSON as the value of that field.
     """
     found = _table()["types"].get(type)
     return None if found is None else {name: _parse_field(text) for name, text in found.items()}
 
 
 def is_atomic(type: str) -> bool:
-    """Whether apply replaces objects of a type as a whole, wherever they are."""
+    """Return whether server-side apply replaces values of this type as a whole, in every field that has the type."""
     return type in _table()["atomic"]
 
 

@@ -1,6 +1,6 @@
-"""Validates built-in objects: frequent mistakes, and fields that must not change.
+"""Validates built-in objects. The checks cover frequent mistakes and changes to immutable fields.
 
-Intentionally incomplete. Messages and field paths are those of a real API server.
+The validation is intentionally incomplete. Messages and field paths are the same as in a real API server.
 """
 
 import re
@@ -28,7 +28,7 @@ _CHANGEABLE = ("activeDeadlineSeconds", "schedulingGates", "tolerations")
 
 
 def spec_problems(resource: ResourceType, obj: Json, old: Json | None) -> Iterator[FieldError]:
-    """Yield the problems with a built-in object, except those with its metadata."""
+    """Yield the validation errors of a built-in object. Its metadata is validated elsewhere."""
     check = _CHECKS.get(resource.qualified)
     return iter(()) if check is None else check(obj, old)
 
@@ -59,7 +59,7 @@ def _pod_change_problems(new: Json, old: Json) -> Iterator[FieldError]:
 
 
 def _keeps_tolerations(new: Json, old: Json) -> bool:
-    """Whether all tolerations are kept; only their tolerationSeconds may change."""
+    """Return whether the new pod spec keeps all tolerations of the old spec, ignoring their tolerationSeconds."""
     before, after = (
         [{**toleration, "tolerationSeconds": None} for toleration in spec.get("tolerations") or ()]
         for spec in (old, new)
@@ -192,7 +192,7 @@ def _cron_job(obj: Json, old: Json | None) -> Iterator[FieldError]:
     if spec["concurrencyPolicy"] not in (policies := ["Allow", "Forbid", "Replace"]):
         yield FieldError.unsupported("spec.concurrencyPolicy", spec["concurrencyPolicy"], policies)
     yield from _job_pod_problems(spec["jobTemplate"]["spec"]["template"]["spec"], "spec.jobTemplate.spec.template.spec")
-    if len(name) > 52:  # the names of its Jobs are 11 characters longer, and must fit in a label
+    if len(name) > 52:  # the names of a CronJob's Jobs are 11 characters longer, and must fit in a label value
         yield FieldError.invalid("metadata.name", name, "must be no more than 52 characters")
 
 

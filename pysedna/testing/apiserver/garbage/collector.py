@@ -1,7 +1,7 @@
 """The garbage collector: deletes objects whose owners are gone, for all kinds.
 
-`ownership_rules` decides from what `object_graph` shows. Writes go through the API, so webhooks see them, and carry the
-resource version that the decision was based on.
+The decisions are made by `ownership_rules`, using the metadata in `object_graph`. The collector writes through the API,
+so webhooks see its writes. Each write carries, as a precondition, the resource version that the decision was based on.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ class GarbageCollector:
         graph.subscribe(self._on_change)
 
     def step(self) -> None:
-        """Collect the present garbage on the calling thread, instead of `run`."""
+        """Collect all current garbage on the calling thread. This is an alternative to calling `run`."""
         while len(self._queue):
             self._process(self._queue.get())
 
@@ -67,7 +67,7 @@ class GarbageCollector:
             self._queue.add(_Item(uid, as_owner=True))
         if old.get("ownerReferences") != new.get("ownerReferences"):
             self._queue.add(_Item(uid, as_owner=False))
-            for owner in owner_uids(old):  # their deletion may have waited for this object
+            for owner in owner_uids(old):  # the deletion of a previous owner may have been waiting for this object
                 if not self._graph.was_deleted(owner):
                     self._queue.add(_Item(owner, as_owner=True))
 

@@ -1,7 +1,8 @@
 """An index of all objects by uid, owner and namespace, for the controllers that deal with every kind.
 
 Kubernetes builds such a graph from one informer per kind (`GraphBuilder` in `pkg/controller/garbagecollector`). Here
-the store updates it with each write, so it is never behind and needs no thread or watch, however many kinds there are.
+the store updates the graph with each write. The graph is therefore never stale, and needs no thread or watch, however
+many kinds there are.
 """
 
 from __future__ import annotations
@@ -21,7 +22,10 @@ if TYPE_CHECKING:
 
 
 class ObjectGraph:
-    """The metadata of all objects of a backend. Create and update it on the backend's thread, read it on any."""
+    """The metadata of all objects in a registry.
+
+    The graph must be created and updated on the registry's thread. It may be read from any thread.
+    """
 
     def __init__(self, backend: Registry) -> None:
         self._backend = backend
@@ -37,7 +41,7 @@ class ObjectGraph:
                 self._update(stored.object["metadata"]["uid"], stored.object)
 
     def on_commit(self, event: Event) -> None:
-        """Apply a write to the store."""
+        """Update the graph with a write that the store has committed."""
         with self._lock:
             if self._generation != self._backend.kinds.generation:
                 self._read_kinds()
@@ -45,7 +49,10 @@ class ObjectGraph:
             self._update(obj["metadata"]["uid"], None if event.type == "DELETED" else obj)
 
     def subscribe(self, listener: Listener) -> None:
-        """Call `listener(old, new)` with the metadata of all objects, then for each write. It must not block."""
+        """Call `listener(old, new)` for every existing object now, and for every write from now on.
+
+        The arguments are the object's metadata before and after the write, or None. The listener must not block.
+        """
         with self._lock:
             self._listeners.append(listener)
             for obj in self._objects.values():
@@ -64,7 +71,7 @@ class ObjectGraph:
         return self._select(self._by_namespace.get(namespace, ()))
 
     def was_deleted(self, owner_uid: str) -> bool:
-        """Whether the owner of an existing object has been deleted, as opposed to never seen."""
+        """Return whether an owner that an existing object refers to was deleted, as opposed to never seen."""
         with self._lock:
             return owner_uid in self._deleted_owners
 
@@ -79,7 +86,10 @@ class ObjectGraph:
         }
 
     def _select(self, uids: Iterable[str]) -> list[Object]:
-        """Return objects in a version that clients can request, which the stored version need not be."""
+        """Return the objects with these uids, each with a served API version.
+
+        The version in which an object is stored may not be served, and then clients could not request it.
+        """
         with self._lock:
             objects = [self._objects[uid] for uid in sorted(uids) if uid in self._objects]
         return [

@@ -1,8 +1,8 @@
-"""The rules of garbage collection: when an object is deleted because of its owners, and what its own deletion needs.
+"""The rules of garbage collection as pure functions: when to delete a dependent, and how to finish deleting an owner.
 
-As in Kubernetes: an object stays while one of its owners exists, and is deleted when all are gone. An owner that is
-deleted in the foreground waits for the dependents that block it. An owner that orphans its dependents first removes
-their references to it. Pure functions.
+The rules are the same as in Kubernetes. An object stays while one of its owners exists, and is deleted when all its
+owners are gone. An owner that is deleted in the foreground waits for the dependents that block its deletion. If an
+owner is deleted with the orphan policy, its dependents first lose their references to it.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ class Release:
 
 @dataclass(frozen=True, slots=True)
 class Unblock:
-    """Set `blockOwnerDeletion` to false for these owners (by uid), because a cycle of owners would wait for ever."""
+    """Set `blockOwnerDeletion` to false for these owners (by uid), so that an ownership cycle does not deadlock."""
 
     uids: tuple[str, ...]
 
@@ -57,8 +57,8 @@ class Delete:
 class OwnerStep:
     """The next step in the deletion of an owner.
 
-    `examine`: dependents to process. `release`: dependents that must lose their reference to the owner first. `done`:
-    the finalizer that can be removed now.
+    `examine` lists the dependents that the collector must process. `release` lists the dependents whose reference to
+    the owner must be removed first. `done` is the finalizer that can now be removed from the owner, if there is one.
     """
 
     examine: tuple[Object, ...] = ()
@@ -69,7 +69,10 @@ class OwnerStep:
 def judge(
     obj: Object, owners: Mapping[str, Owner], dependents: Sequence[Object]
 ) -> Leave | Release | Delete | tuple[Unblock, Delete]:
-    """Decide about an object, given the state of its owners (by uid). `obj` must be the server's current version."""
+    """Return what the collector must do with an object, given the state of each of its owners (by uid).
+
+    `obj` must be the server's current version of the object.
+    """
     references = obj.owner_references
     if not references or is_deleted_in_foreground(obj) or obj.deletion_timestamp is not None:
         return Leave()
@@ -82,14 +85,14 @@ def judge(
     waiting = tuple(uid for uid in gone if states[uid] is Owner.WAITING)
     if waiting and dependents:
         delete = Delete("Foreground")
-        # A dependent that is itself deleted in the foreground may wait for this object: a cycle.
+        # A dependent that is itself being deleted in the foreground may be waiting for this object, forming a cycle.
         cycle = any(is_deleted_in_foreground(dependent) for dependent in dependents)
         return (Unblock(waiting), delete) if cycle else delete
     return Delete(_propagation(obj))
 
 
 def owner_step(owner: Object, dependents: Sequence[Object]) -> OwnerStep:
-    """The next step for an object that is being deleted and has these dependents."""
+    """Return the next step for an owner that is being deleted and has these dependents."""
     if owner.deletion_timestamp is None:
         return OwnerStep()
     if ORPHAN in owner.finalizers:
@@ -103,17 +106,17 @@ def owner_step(owner: Object, dependents: Sequence[Object]) -> OwnerStep:
 
 
 def blocks(dependent: Object, uid: str) -> bool:
-    """Whether the dependent blocks the foreground deletion of the owner with this uid."""
+    """Return whether the dependent blocks the foreground deletion of the owner with this uid."""
     return any(reference.uid == uid and reference.block_owner_deletion for reference in dependent.owner_references)
 
 
 def is_deleted_in_foreground(obj: Object) -> bool:
-    """Whether the object is being deleted and waits for its dependents."""
+    """Return whether the object is being deleted and waits for its dependents."""
     return obj.deletion_timestamp is not None and FOREGROUND in obj.finalizers
 
 
 def needs_collector(obj: Object) -> bool:
-    """Whether the object is being deleted and only the garbage collector can remove its finalizer."""
+    """Return whether the object is being deleted and has a finalizer that only the garbage collector removes."""
     return obj.deletion_timestamp is not None and bool({FOREGROUND, ORPHAN} & set(obj.finalizers))
 
 

@@ -1,1 +1,1 @@
-"""What a request means: kinds and their schemas, writes, patches, subresources and tables."""
+"""The semantics of API requests: kinds and their schemas, writes, patches, subresources and tables."""

@@ -33,9 +33,13 @@ _JOB_FIELDS = ("backoffLimitPerIndex", "manualSelector", "maxFailedIndexes", "po
 
 @dataclass(frozen=True, slots=True)
 class WriteOptions:
-    """Options of a write. Unknown fields cause a warning, with `strict` an error, and with `quiet` neither.
+    """The options of a write.
 
-    `manager` owns the fields that the write changes; with `force`, an apply takes them from other managers.
+    By default, unknown fields cause a warning. With `strict` they cause an error, and with `quiet` they are dropped
+    silently.
+
+    `manager` is the field manager that will own the fields that the write changes. With `force`, a server-side apply
+    takes over conflicting fields from other managers.
     """
 
     dry_run: bool = False
@@ -44,17 +48,17 @@ class WriteOptions:
     manager: str = "unknown"
     force: bool = False
     warnings: list[str] = field(default_factory=list)
-    """Collects what is sent to the client in addition to the response."""
+    """Collects the warnings to send to the client along with the response."""
 
 
 class SavedState(Protocol):
-    """Keeps the objects of a registry between its runs."""
+    """Persists the objects of a registry across restarts."""
 
     version: int
     """The newest resource version of the last run."""
 
     def objects(self) -> Iterator[tuple[str, Json]]:
-        """Yield all objects, each with its qualified resource."""
+        """Yield all saved objects, each with the qualified name of its resource, such as `deployments.apps`."""
 
     def append(self, event: Event) -> None:
         """Save one write before it is acknowledged."""
@@ -66,11 +70,12 @@ class SavedState(Protocol):
 class Registry:
     """The state of the cluster and the rules for changing it.
 
-    :param committed: called after each write
-    :param now: returns epoch seconds, for timestamps
-    :param new_suffix: returns the end of a generated name
-    :param standalone: no cluster surrounds the registry. It starts without namespaces and accepts objects in missing
-        ones, and it accepts the fields that the controllers of the embedded cluster do not implement.
+    :param committed: a function that is called after each write
+    :param now: a function that returns the time for timestamps, in seconds since the epoch
+    :param new_suffix: a function that returns the suffix to append to a generateName
+    :param standalone: whether the registry is used without the embedded cluster, as in `FakeClient`. A standalone
+        registry starts without namespaces, and accepts objects in namespaces that do not exist. It also accepts the
+        fields that the controllers of the embedded cluster do not implement.
     """
 
     def __init__(
@@ -110,12 +115,15 @@ class Registry:
                 self.store.create(self._namespaces.resource, {"metadata": {"name": name}})
 
     def as_served(self, kind: Kind, stored: Stored) -> Json:
-        """The object in the API version of `kind`. Versions of a custom resource differ in nothing else."""
+        """Return the object in the API version of `kind`.
+
+        Only `apiVersion` is changed, because the versions of a custom resource are not converted in any other way.
+        """
         if stored.object["apiVersion"] == kind.api_version:
             return stored.object
         return {**stored.object, "apiVersion": kind.api_version}
 
-    # What a body must be
+    # Decoding and checking request bodies
 
     def decode(self, kind: Kind, old: Json | None, body: Json, subresource: str | None, options: WriteOptions) -> Json:
         """Check the kind of an object, and return it with its defaults and without its unknown fields.
@@ -160,7 +168,7 @@ class Registry:
         """Raise an error if the namespace does not exist or is terminating."""
         given = obj["metadata"].get("namespace")
         if given and given != namespace:
-            return  # the store raises the error for this
+            return  # the store reports the namespace mismatch later
         look_up = self.store.find if self._standalone else self.store.get
         found = look_up(self._namespaces.resource, ObjectKey("", namespace))
         if found is not None and "deletionTimestamp" in found.object["metadata"]:
@@ -175,18 +183,21 @@ class Registry:
             details |= {"group": kind.resource.group} if kind.resource.group else {}
             raise ForbiddenError(f'{kind.resource.qualified} "{name}" is forbidden: {text}', details=details)
 
-    # Who owns a field
+    # Field ownership
 
     def update_managed_fields(
         self, kind: Kind, old: Json | None, obj: Json, subresource: str | None, options: WriteOptions
     ) -> Json:
-        """Return a decoded object with the managers of its fields after this write."""
+        """Return a decoded object with its `metadata.managedFields` updated for this write."""
         return update_managed_fields(kind.resource, old, obj, self._writer(subresource, options))
 
     def server_side_apply(
         self, kind: Kind, old: Json | None, config: Json, subresource: str | None, options: WriteOptions
     ) -> Json:
-        """Return what an object becomes by server-side apply. Raises `ConflictError` for fields of other managers."""
+        """Return the object that results from a server-side apply of `config`.
+
+        Raises `ConflictError` if the apply would change fields that other managers own.
+        """
         resource = replace(kind.resource, version=kind.version)
         with decoding(kind.resource.kind):
             obj = server_side_apply(resource, old, config, self._writer(subresource, options), force=options.force)
@@ -210,7 +221,8 @@ class Registry:
             if subresource is None:
                 with decoding(kind.resource.kind):
                     obj = crd.prepare(obj, old, now=rfc3339(self.now()))
-                    for served in crd.kinds(obj):  # raises an error for what could not be served or compiled
+                    # Build the kinds and compile their schemas now, to reject a definition that could not be served.
+                    for served in crd.kinds(obj):
                         assert served.custom is not None
                         served.custom.schema.problems({})
             return obj
@@ -238,7 +250,7 @@ class Registry:
 
         return Hooks(prepare)
 
-    # Definitions
+    # CustomResourceDefinitions
 
     def _after(self, event: Event) -> None:
         if event.resource.kind == self._definitions.resource.kind:
@@ -252,7 +264,10 @@ class Registry:
         self._committed(event)
 
     def serve(self, definition: Json, before: Json | None = None) -> None:
-        """Serve the kinds of a definition that has its defaults, unless its spec is the same as `before`."""
+        """Start serving the kinds of a CustomResourceDefinition, which must already have its defaults.
+
+        `before` is the previous spec of the definition. If the spec is unchanged, nothing happens.
+        """
         if definition["spec"] == before:
             return
         served = crd.kinds(definition)
@@ -271,7 +286,7 @@ class Registry:
             self.store.unregister(served[0].resource)
 
     def settle(self) -> None:
-        """Delete the objects of terminating definitions, then the definitions."""
+        """Delete the objects of each terminating CustomResourceDefinition, and then the definition itself."""
         for key in list(self._deleting_definitions):
             definition = self.store.get(self._definitions.resource, key)
             served = self.kinds.named(key.name)
@@ -305,7 +320,7 @@ class Registry:
 
 
 def _reread(served: list[Kind], objects: Iterable[Json]) -> Iterator[Json]:
-    """Prune and default stored custom objects by the current schema of their version."""
+    """Yield stored custom objects, pruned and defaulted according to the current schema of their version."""
     schemas = {kind.api_version: kind.custom.schema for kind in served if kind.custom is not None}
     for obj in objects:
         schema = schemas.get(obj["apiVersion"])
@@ -314,7 +329,7 @@ def _reread(served: list[Kind], objects: Iterable[Json]) -> Iterator[Json]:
 
 @contextmanager
 def decoding(kind: str) -> Iterator[None]:
-    """Turn exceptions caused by values of a wrong type into a 400, as a typed decoder would."""
+    """Turn the exceptions that values of the wrong type cause into a 400 error, as a typed decoder would report."""
     try:
         yield
     except (AttributeError, KeyError, TypeError, ValueError) as error:
@@ -328,7 +343,7 @@ def metadata_of(body: Json) -> Json:
 
 
 def _check_job(job: Json) -> None:
-    """Raise InvalidError for the fields that the Job controller would ignore."""
+    """Raise InvalidError if the Job sets fields that the embedded cluster's Job controller would ignore."""
     spec = job.get("spec") or {}
     problems = [FieldError.forbidden(f"spec.{name}", UNSUPPORTED) for name in _JOB_FIELDS if spec.get(name)]
     if problems:

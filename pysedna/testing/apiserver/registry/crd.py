@@ -1,7 +1,7 @@
 """CustomResourceDefinitions: validation, defaults, status, and the kinds that they define.
 
-A definition is established as soon as it is created. Features that the embedded cluster does not have, such as
-conversion webhooks, are refused instead of ignored.
+A definition is established as soon as it is created. If a definition uses a feature that the embedded cluster lacks,
+such as conversion webhooks, the definition is rejected, so that the feature is not silently ignored.
 """
 
 import re
@@ -28,7 +28,7 @@ _TYPES = ("array", "boolean", "integer", "number", "object", "string")
 
 
 def set_defaults(crd: Json) -> Json:
-    """Return a definition with its optional names and its conversion strategy."""
+    """Return a definition with default values for its optional names and its conversion strategy."""
     spec = dict(crd.get("spec") or {})
     names = dict(spec.get("names") or {})
     kind = names.get("kind") or ""
@@ -40,7 +40,7 @@ def set_defaults(crd: Json) -> Json:
 
 
 def prepare(crd: Json, old: Json | None, *, now: str) -> Json:
-    """Validate a definition, and set its defaults and status. Raises `InvalidError`."""
+    """Validate a definition, and return it with its defaults and status. Raises `InvalidError` if it is invalid."""
     crd = set_defaults(crd)
     spec, names = crd["spec"], crd["spec"]["names"]
     problems = list(_problems(crd))
@@ -64,7 +64,7 @@ def prepare(crd: Json, old: Json | None, *, now: str) -> Json:
 
 
 def kinds(crd: Json) -> list[Kind]:
-    """The served kinds of a stored definition, one per version."""
+    """Return the kinds that a stored definition serves, one per version."""
     spec, names = crd["spec"], crd["spec"]["names"]
     storage = next(version for version in spec["versions"] if version.get("storage"))
     served = []
@@ -100,7 +100,11 @@ def kinds(crd: Json) -> list[Kind]:
 
 
 def webhook_versions(crd: Json) -> list[str]:
-    """The versions that only a conversion webhook can provide. `prepare` refuses them, but a fake client skips it."""
+    """Return the versions of a definition that only a conversion webhook can provide.
+
+    `prepare` rejects definitions with a conversion webhook, but a fake client serves its initial definitions without
+    calling `prepare`.
+    """
     spec = crd["spec"]
     converted = (spec.get("conversion") or {}).get("strategy") == "Webhook"
     return [version["name"] for version in spec["versions"] if converted and not version.get("storage")]
@@ -116,7 +120,11 @@ def _custom(version: Json) -> CustomVersion:
 
 
 def _columns(version: Json) -> Iterator[Column]:
-    """The printer columns. A real API server accepts a path that it cannot parse, and ends its tables before it."""
+    """Yield the printer columns of a version.
+
+    A real API server accepts a column whose JSONPath it cannot parse, but omits that column and all later columns from
+    its tables. This function does the same.
+    """
     if not version.get("additionalPrinterColumns"):
         yield Column("Age", "date", JSONPath(".metadata.creationTimestamp"))
     for column in version.get("additionalPrinterColumns") or ():
@@ -190,7 +198,7 @@ def _version_problems(version: Json, path: str) -> Iterator[FieldError]:
 
 
 def _value_problems(schema: Json, path: str) -> Iterator[FieldError]:
-    """Check what the validator of objects relies on: the names of types, and regular expressions."""
+    """Check the parts of a schema that object validation relies on, such as type names and regular expressions."""
     if schema.get("type") and schema["type"] not in _TYPES:
         yield FieldError.unsupported(f"{path}.type", schema["type"], _TYPES)
     if schema.get("pattern") and (error := syntax_error(schema["pattern"])):
@@ -207,9 +215,9 @@ def _value_problems(schema: Json, path: str) -> Iterator[FieldError]:
 
 
 def _structure_problems(schema: Json, path: str, *, has_old: bool = True) -> Iterator[FieldError]:
-    """Check that every value has a type, unless it may have any, and that defaults are valid.
+    """Check that a schema declares a type for every value that needs one, and that its defaults are valid.
 
-    `has_old` is false within a list whose items cannot be matched with those before an update.
+    `has_old` is False inside a list whose items cannot be matched with their previous values during an update.
     """
     for word in ("$ref", "uniqueItems"):
         if schema.get(word):
@@ -230,7 +238,7 @@ def _structure_problems(schema: Json, path: str, *, has_old: bool = True) -> Ite
 
 
 def _children(schema: Json) -> dict[str, Json]:
-    """The schemas of the values below an object or array, with their paths."""
+    """Return the schemas of the fields or items of an object or array, keyed by their relative paths."""
     children = {f"properties[{name}]": child for name, child in (schema.get("properties") or {}).items()}
     return children | {
         name: schema[name] for name in ("items", "additionalProperties") if isinstance(schema.get(name), dict)

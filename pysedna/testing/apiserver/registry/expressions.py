@@ -14,24 +14,27 @@ from pysedna.testing.apiserver.store.failures import UNSUPPORTED
 
 BOOL, STRING = cel.Type.BOOL, cel.Type.STRING
 UNKNOWN = cel.Type.DYN
-"""The type of a field, for example."""
-# How the compiler fails on the libraries of Kubernetes, and on extensions that are not loaded here.
+"""The type of an expression whose type is not known at compile time, such as a field access."""
+# Matches the errors caused by functions from the CEL libraries of Kubernetes, or from extensions not loaded here.
 _MISSING_LIBRARY = re.compile(
     "undeclared reference to '(isURL|url|isQuantity|quantity|isIP|ip|isCIDR|cidr|isSemver|semver|format|sets"
     "|find|findAll|isSorted|sum|min|max|unwrap|unwrapOpt"
-    "|all|exists|existsOne|exists_one|transformList|transformMap|transformMapEntry)'"  # those with two variables
-    "|no matching overload for '(indexOf|lastIndexOf)'"  # those of lists
+    "|all|exists|existsOne|exists_one|transformList|transformMap|transformMapEntry)'"  # the two-variable macros
+    "|no matching overload for '(indexOf|lastIndexOf)'"  # the overloads for lists
 )
 
 
 def unsupported_function(error: Exception) -> str:
-    """Return the function that a real API server has and whose absence caused an error, or ""."""
+    """Return the name of the function that caused an error because only a real API server has it, or "" if none did."""
     found = _MISSING_LIBRARY.search(str(error))
     return (found[1] or found[2]) if found else ""
 
 
 class Expressions:
-    """Expressions with these variables, whose fields have no types. Up to 1000 are kept compiled."""
+    """Compiles and evaluates CEL expressions that use the given variables.
+
+    The variables and their fields are dynamically typed. Up to 1000 compiled expressions are cached.
+    """
 
     def __init__(self, *variables: str) -> None:
         environment = cel.NewEnv(
@@ -41,9 +44,9 @@ class Expressions:
         self._compiled = lru_cache(maxsize=1000)(environment.compile)
 
     def compile_error(self, expression: str, *types: cel.Type, skippable: bool = False) -> str:
-        """Return what is wrong with an expression that must have one of these types, or "".
+        """Return an error message if an expression does not compile or has none of the result `types`, else "".
 
-        If it is `skippable`, it may use functions that only a real API server has.
+        If `skippable` is set, it is not an error to use functions that only a real API server has.
         """
         try:
             found = self._compiled(expression).return_type()
@@ -56,7 +59,7 @@ class Expressions:
         return f"must evaluate to {types[0].name().lower()}, not {found.name().lower()}"
 
     def evaluate(self, expression: str, variables: Mapping[str, Any]) -> object:
-        """Return the value. Raises RuntimeError if there is none, for example because a field is missing."""
+        """Return the value of an expression. Raises RuntimeError if evaluation fails, as for a missing field."""
         result = self._compiled(expression).eval(data=variables)
         if result.type() == cel.Type.ERROR:
             raise RuntimeError(result.value())

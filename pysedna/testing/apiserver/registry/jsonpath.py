@@ -1,7 +1,10 @@
 """The JSONPath dialect of printer columns, as k8s.io/client-go/util/jsonpath evaluates it.
 
-It differs from RFC 9535: a backslash escapes a dot in a name, also between quotes; indexes apply to lists only; and a
-filter is a single comparison, which is false for a missing field.
+The dialect differs from RFC 9535 in three ways:
+
+- A backslash escapes a dot in a name, even between quotes.
+- Indexes apply only to lists.
+- A filter is a single comparison, which is false if the field is missing.
 """
 
 import json
@@ -44,7 +47,10 @@ class JSONPath:
             position = token.end()
 
     def find(self, value: Any) -> list[Any]:
-        """Return all matching values, in order. There are none if a step does not fit, such as an index of a map."""
+        """Return all matching values, in order.
+
+        The result is empty if a step of the path does not apply to its value, such as an index applied to a map.
+        """
         with suppress(LookupError, TypeError):
             return self._evaluate(value)
         return []
@@ -125,7 +131,7 @@ def _children(value: Any) -> list[Any]:
 
 
 def _containers(value: Any) -> Iterator[Any]:
-    """The value and all below it that have children."""
+    """Yield the value and its descendants, but only the maps and lists that are not empty."""
     if children := _children(value):
         yield value
         for child in children:

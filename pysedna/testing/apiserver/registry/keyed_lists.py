@@ -1,4 +1,4 @@
-"""Lists whose items have an identity: those of ``x-kubernetes-list-type`` set and map."""
+"""Keyed lists: lists whose items must be unique, because their ``x-kubernetes-list-type`` is "set" or "map"."""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -13,14 +13,17 @@ MAP_KEYS = "x-kubernetes-list-map-keys"
 
 
 def identity(item: Any, schema: Json) -> str:
-    """Return what tells an item from the others in the list with this schema, as JSON: its keys, or all of it."""
+    """Return the JSON text that identifies an item of a list with this schema.
+
+    In a list of type "map", the key fields identify an item. In other lists, the whole item does.
+    """
     if schema.get(LIST_TYPE) == "map" and isinstance(item, dict):
         return quote({key: item[key] for key in schema.get(MAP_KEYS) or () if key in item})
     return quote(item)
 
 
 def duplicates(value: Any, schema: Json, path: str = "") -> Iterator[FieldError]:
-    """Yield an error for the second item of each identity, in all keyed lists within a value."""
+    """Yield an error for the second occurrence of each duplicated item, in all keyed lists within a value."""
     if isinstance(value, dict):
         properties, others = schema.get("properties") or {}, schema.get("additionalProperties")
         for name, child in value.items():

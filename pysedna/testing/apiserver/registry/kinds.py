@@ -1,4 +1,4 @@
-"""The kinds that the cluster serves: the stable built-in ones, and those of CustomResourceDefinitions."""
+"""The kinds that the cluster serves: the stable built-in kinds, and the kinds defined by CustomResourceDefinitions."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ WRITE_VERBS = ("create", "delete", "deletecollection", "patch", "update")
 
 @dataclass(frozen=True, slots=True)
 class Kind:
-    """One served version of a resource. `custom` holds its part of the CustomResourceDefinition, if it has one."""
+    """One served version of a resource. For a custom resource, `custom` holds that version's part of the CRD."""
 
     resource: ResourceType
     version: str
@@ -31,7 +31,7 @@ class Kind:
     returns_deleted: bool = False
     """Whether the response to a delete is the object instead of a Status."""
     review: bool = False
-    """Whether an object is a question that is answered and not stored."""
+    """Whether this is a review kind, such as SubjectAccessReview, whose objects are answered but not stored."""
     custom: CustomVersion | None = field(default=None, compare=False)
 
     @property
@@ -85,7 +85,10 @@ class Kinds:
     def __init__(self, kinds: Iterable[Kind] = SERVED + REVIEWS) -> None:
         self._kinds: dict[tuple[str, str, str], Kind] = {}
         self.generation = 0
-        """Changes with the served kinds. Clients use it to decide whether their copy of the OpenAPI is current."""
+        """A counter that increases when the served kinds change.
+
+        Clients use it to decide whether their copy of the OpenAPI document is current.
+        """
         for kind in kinds:
             self.add(kind)
 
@@ -102,14 +105,14 @@ class Kinds:
         return self._kinds.get((group, version, plural))
 
     def named(self, qualified: str) -> list[Kind]:
-        """All served versions of a resource."""
+        """Return all served versions of the resource with this qualified name, such as `deployments.apps`."""
         return [kind for kind in self._kinds.values() if kind.resource.qualified == qualified]
 
     def __iter__(self) -> Iterator[Kind]:
         return iter(self._kinds.values())
 
     def groups(self) -> dict[str, list[str]]:
-        """The versions of each group, the preferred one first."""
+        """Return the versions of each group, with the preferred version first."""
         groups: dict[str, list[str]] = {}
         for group, version, _ in self._kinds:
             versions = groups.setdefault(group, [])
@@ -119,7 +122,7 @@ class Kinds:
 
 
 def version_priority(version: str) -> tuple[int, int, int, str]:
-    """Sort key: v2 before v1 before v1beta2 before v1alpha1 before anything else."""
+    """Return a key that sorts API versions by priority: v2, v1, v1beta2, v1alpha1, and then any other name."""
     match = re.fullmatch(r"v(\d+)(?:(alpha|beta)(\d+))?", version)
     if match is None:
         return (3, 0, 0, version)
@@ -128,7 +131,7 @@ def version_priority(version: str) -> tuple[int, int, int, str]:
 
 
 def built_in(kind: str) -> Kind:
-    """The built-in kind with this name."""
+    """Return the built-in kind with this name."""
     return next(served for served in SERVED if served.resource.kind == kind)
 
 

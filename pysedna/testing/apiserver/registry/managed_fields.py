@@ -1,4 +1,4 @@
-"""Keeps `metadata.managedFields` of stored objects by the rules of `pysedna.testing.apiserver.apply`."""
+"""Maintains `metadata.managedFields` of stored objects, using the rules in `pysedna.testing.apiserver.apply`."""
 
 import logging
 from collections.abc import Collection
@@ -20,10 +20,10 @@ _FIELD = "managedFields"
 
 
 def update_managed_fields(resource: ResourceType, old: Json | None, new: Json, writer: Writer) -> Json:
-    """Return `new` with its managers after a create (`old` is None), replace or patch. `new` has its defaults.
+    """Return `new` with its `managedFields` updated for a create (`old` is None), replace or patch.
 
-    An object without managers stays without them, until a manager applies a configuration. If the managers cannot be
-    determined, they stay as they were, and the write continues.
+    `new` must already have its defaults. An existing object without field managers gets none until its first
+    server-side apply. If the managers cannot be determined, `managedFields` stays as it was, and the write continues.
     """
     before = None if old is None else old["metadata"].get(_FIELD)
     entries = before
@@ -36,14 +36,14 @@ def update_managed_fields(resource: ResourceType, old: Json | None, new: Json, w
             )
         entries = _entries(managers, before)
     except SchemaError:
-        pass  # the object is invalid, which its validation reports
+        pass  # the object is invalid, which validation will report later
     except Exception:
         logger.exception("cannot determine the managers of an object", extra={"resource": resource.qualified})
     return with_managers(new, entries)
 
 
 def with_managers(obj: Json, entries: list[Json] | None) -> Json:
-    """Return the object with other `managedFields`, or without them."""
+    """Return the object with `managedFields` set to `entries`, or without `managedFields` if there are no entries."""
     metadata = _without(obj["metadata"], (_FIELD,))
     if entries:
         metadata[_FIELD] = entries
@@ -51,10 +51,13 @@ def with_managers(obj: Json, entries: list[Json] | None) -> Json:
 
 
 def server_side_apply(resource: ResourceType, old: Json | None, config: Json, writer: Writer, *, force: bool) -> Json:
-    """Return what an object (None if it does not exist) becomes by server-side apply, before defaults are added.
+    """Return the object that results from a server-side apply of `config`, before defaults are added.
 
-    Raises `ConflictError` for fields of other managers unless `force` is set, `BadRequestError` if the configuration is
-    of another kind, and `InternalError` if it does not have the schema of this one.
+    `old` is the existing object, or None if there is none.
+
+    :raises ConflictError: the apply would change fields of other managers, and `force` is not set
+    :raises BadRequestError: the configuration is of another kind
+    :raises InternalError: the configuration does not conform to the schema of the kind
     """
     found, expected = (config.get("apiVersion"), config.get("kind")), (resource.api_version, resource.kind)
     if found != expected:
@@ -81,7 +84,11 @@ def server_side_apply(resource: ResourceType, old: Json | None, config: Json, wr
 
 
 def _initial_managers(resource: ResourceType, before: Any, new: Json, writer: Writer) -> Managers:
-    """Return the managers before a write. A writer may replace them; an empty list removes those of built-in kinds."""
+    """Return the field managers from which a write starts.
+
+    These are normally the stored managers, but a client may replace them by sending its own `managedFields`. For
+    built-in kinds, sending an empty list removes all managers.
+    """
     given = new["metadata"].get(_FIELD)
     if given is None or writer.subresource or given == before:
         return read(before)
@@ -90,7 +97,7 @@ def _initial_managers(resource: ResourceType, before: Any, new: Json, writer: Wr
     try:
         return read(given)
     except ValueError:
-        return read(before)  # like the API server
+        return read(before)  # like the real API server, ignore invalid managedFields from a client
 
 
 def _entries(managers: Managers, before: Any) -> list[Json] | None:
@@ -103,7 +110,7 @@ def _entries(managers: Managers, before: Any) -> list[Json] | None:
 
 
 def _reset_fields(resource: ResourceType, writer: Writer) -> tuple[Collection[str], Collection[str]]:
-    """Return the fields of an object, and those of its metadata, that the endpoint of a write does not change."""
+    """Return the top-level fields and the metadata fields that a write to this endpoint cannot change."""
     if writer.subresource != "status":
         return (("status",) if "status" in resource.subresources else ()), (_FIELD,)
     if not resource.status_metadata:
@@ -127,7 +134,7 @@ def _without(fields: Json, names: Collection[str]) -> Json:
 
 
 def _with_other_part(resource: ResourceType, old: Json | None, part: Json, writer: Writer) -> Json:
-    """Return the written part of an object together with the rest of the old one."""
+    """Return the part of an object that the write changed, combined with the fields of `old` that it cannot change."""
     if old is None:
         return part
     fields, metadata = _reset_fields(resource, writer)

@@ -1,6 +1,6 @@
 """Applies patches: JSON patch (with the library jsonpatch), JSON merge patch, strategic merge patch.
 
-Server-side apply is in `pysedna.testing.apiserver.apply`; here is only what reads its body.
+Server-side apply is implemented in `pysedna.testing.apiserver.apply`. This module only decodes the body of an apply.
 """
 
 import re
@@ -22,13 +22,19 @@ STRATEGIC = "application/strategic-merge-patch+json"
 APPLY = "application/apply-patch+yaml"
 _MAX_OPERATIONS = 10_000
 _MAX_COPIED = 3 << 20
-"""Bytes that the copy operations of one patch may add, as in Kubernetes. A few dozen can fill any memory."""
+"""The number of bytes that the copy operations of one patch may add, as in Kubernetes.
+
+Without a limit, a few dozen copy operations could exhaust any amount of memory.
+"""
 _MAY_DIFFER_IN_YAML = re.compile(rb"[\x7f-\xff]|\\u[dD]")
-"""Kubernetes reads the body of an apply request as YAML. Without these, the faster JSON parser has the same result."""
+"""Matches the characters and escapes that a YAML parser may read differently than a JSON parser.
+
+Kubernetes parses the body of an apply request as YAML. If nothing matches, the faster JSON parser has the same result.
+"""
 
 
 def check(media_type: str, *, custom: bool) -> None:
-    """Raise 415 for unsupported media types, including strategic patches of custom resources."""
+    """Raise a 415 error for an unsupported patch type. Custom resources do not support strategic merge patches."""
     accepted = [JSON, MERGE, APPLY] if custom else [JSON, MERGE, STRATEGIC, APPLY]
     if media_type not in accepted:
         raise UnsupportedMediaTypeError(
@@ -37,9 +43,10 @@ def check(media_type: str, *, custom: bool) -> None:
 
 
 def apply(media_type: str, patch: Any, target: Json, schema: Schema) -> Json:
-    """Return the patched copy of `target`. Raises 400 for a malformed patch, 422 for one that does not apply.
+    """Return a patched copy of `target`.
 
-    `schema` is that of the kind, for strategic merge patches.
+    `schema` is the schema of the object's kind, which only strategic merge patches need. Raises a 400 error for a
+    malformed patch, and a 422 error for a patch that does not apply.
     """
     if media_type == JSON:
         try:
@@ -56,7 +63,7 @@ def apply(media_type: str, patch: Any, target: Json, schema: Schema) -> Json:
 
 
 def read(media_type: str, body: bytes) -> Any:
-    """Decode a patch. Raises 400 if it is malformed."""
+    """Decode a patch. Raises a 400 error if the patch is malformed."""
     if media_type != APPLY or not _MAY_DIFFER_IN_YAML.search(body):
         try:
             return documents.read(body)
@@ -64,14 +71,18 @@ def read(media_type: str, body: bytes) -> Any:
             if media_type != APPLY:
                 raise BadRequestError(f"error decoding patch: {error}") from error
     try:
-        # The marker keeps `load` from falling back to JSON, which kubectl does and the server does not.
+        # Like kubectl, `yaml.load` falls back to JSON if the text is not valid YAML. The API server does not, so
+        # prevent the fallback by adding the document marker "---".
         return documents.normalize(yaml.load(b"--- " + body if body.startswith(b"{") else body))
     except ValueError as error:
         raise BadRequestError(f"error decoding YAML: {error}") from error
 
 
 def json_patch(patch: Any, target: Json) -> Json:
-    """Return a copy of `target` changed by a JSON patch. Raises 400 for a malformed one, 422 if it does not apply."""
+    """Return a copy of `target` with a JSON patch applied.
+
+    Raises a 400 error for a malformed patch, and a 422 error for a patch that does not apply.
+    """
     if not isinstance(patch, list) or any(not isinstance(operation, dict) for operation in patch):
         raise BadRequestError("error decoding patch: json: cannot unmarshal, expected a list of operations")
     if len(patch) > _MAX_OPERATIONS:
@@ -85,7 +96,7 @@ def json_patch(patch: Any, target: Json) -> Json:
                 if copied > _MAX_COPIED:
                     raise InvalidError(f"the copy operations of a JSON patch may add at most {_MAX_COPIED} bytes")
             result = jsonpatch.apply_patch(result, [operation], in_place=True)
-        result = documents.normalize(result)  # each operation can add levels
+        result = documents.normalize(result)  # check the depth limit again, because each operation can add nesting
     except (jsonpatch.JsonPatchException, jsonpointer.JsonPointerException, KeyError, TypeError) as error:
         raise InvalidError(str(error)) from error
     except (RecursionError, ValueError) as error:

@@ -23,7 +23,7 @@ _LIST, _MAP = "[]", "map[string]"
 _SCHEMA = "apiextensions.v1.JSONSchemaProps"
 
 Value = int | memoryview | None
-"""A value of a message: a varint, or the bytes of anything else. None if the message does not contain the field."""
+"""The raw value of a protobuf field: an int for a varint, bytes for other wire types, or None if it is absent."""
 Message = Mapping[int, list[Value]]
 Reader = Callable[[Value], Any]
 
@@ -33,14 +33,14 @@ class ProtobufError(ValueError):
 
 
 def decode(body: bytes) -> Json:
-    """Return the object in a request body. Raises ProtobufError."""
+    """Return the object in a request body. Raises ProtobufError if the body cannot be decoded."""
     if not body.startswith(_MAGIC):
         raise ProtobufError("the body does not start with k8s\\x00")
     try:
         envelope = _message(memoryview(body)[len(_MAGIC) :])
         identity = _message(_last(envelope, 1))
         version, kind = _string(_last(identity, 1)), _string(_last(identity, 2))
-        # Each group has its own DeleteOptions, which are all the same.
+        # Each API group has its own DeleteOptions kind, but they all have the same fields, so use the core group's.
         name = type_of("v1" if kind == "DeleteOptions" else version, kind)
         if name is None:
             raise ProtobufError(f"{kind or 'an object without kind'} in {version or 'no version'} has no protobuf form")
@@ -78,7 +78,7 @@ def _message(value: Value) -> Message:
 
 
 def _varint(data: memoryview, at: int) -> tuple[int, int]:
-    """Return the number at a position and the position after it."""
+    """Return the varint that starts at position `at`, and the position after it."""
     result = shift = 0
     while shift < 64:
         byte = data[at]
@@ -91,7 +91,7 @@ def _varint(data: memoryview, at: int) -> tuple[int, int]:
 
 
 def _last(message: Message, number: int) -> Value:
-    """The last value of a field counts."""
+    """Return the last value of a field, which is the value that counts in protobuf, or None if the field is absent."""
     values = message.get(number)
     return values[-1] if values else None
 
@@ -107,7 +107,7 @@ def _bytes(value: Value) -> memoryview:
 
 @cache
 def _reader(type: str) -> Reader:
-    """Return the function that decodes a value of a Go type. Its argument None gives the type's zero value."""
+    """Return the function that decodes a value of a Go type. For None, that function returns the type's zero value."""
     special = _SPECIAL.get(type)
     if special is not None:
         return special
@@ -123,7 +123,7 @@ def _reader(type: str) -> Reader:
         result = {}
         for name, field in sent.items():
             *outer, _ = field.numbers
-            for depth in range(1, len(outer) + 1):  # messages of embedded structs
+            for depth in range(1, len(outer) + 1):  # in protobuf, each embedded Go struct is a nested message
                 *above, number = path = field.numbers[:depth]
                 if path not in messages:
                     messages[path] = _message(_last(messages[tuple(above)], number))
@@ -150,7 +150,7 @@ def _field(field: FieldType, message: Message) -> Any:
 
 
 def _is_omitted(field: FieldType, value: Any) -> bool:
-    """Whether Go omits a value because of `omitempty` or `omitzero`."""
+    """Return whether Go omits a value from JSON because of `omitempty` or `omitzero`."""
     if value is None:
         return field.pointer or field.omitzero or field.type.startswith((_LIST, _MAP))
     return not field.pointer and field.type in _SCALARS and not value
@@ -172,13 +172,13 @@ def _float(value: Value) -> float:
 
 
 def _json(value: Value) -> Any:
-    """A message with JSON in field 1."""
+    """Decode a message whose field 1 contains JSON text."""
     text = _bytes(_last(_message(value), 1))
     return documents.read(text) if text else None
 
 
 def _timestamp(value: Value) -> tuple[int, int] | None:
-    """Seconds and nanoseconds since 1970, or None for Go's zero time."""
+    """Return a timestamp as seconds and nanoseconds since 1970, or None for Go's zero time."""
     message = _message(value)
     return (_integer(_last(message, 1)), _integer(_last(message, 2))) if message else None
 
@@ -199,7 +199,10 @@ def _int_or_string(value: Value) -> int | str:
 
 
 def _schema_or(other: Callable[[Message], Any], *, schema: int) -> Reader:
-    """Return the reader of a schema (field `schema`) or another value."""
+    """Return the reader for a union type that holds either a JSON schema or some other value.
+
+    If the message has the field number `schema`, that field is read as a JSON schema. Otherwise `other` reads it.
+    """
 
     def read(value: Value) -> Any:
         message = _message(value)
@@ -233,4 +236,4 @@ _SPECIAL: dict[str, Reader] = {
     "resource.Quantity": lambda value: _string(_last(_message(value), 1)) or "0",
     "runtime.RawExtension": _json,
 }
-"""The types whose JSON form is not an object with their fields."""
+"""The readers for Go types with special decoding, whose JSON form is not simply an object with their Go fields."""

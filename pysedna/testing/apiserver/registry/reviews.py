@@ -1,4 +1,4 @@
-"""Answers the questions that clients post as reviews: who am I, and may I do this?
+"""Answers review requests, with which clients ask who they are (SelfSubjectReview) and what a user may do.
 
 The embedded cluster has no authentication and no authorization, so everyone is the same user and may do everything.
 """

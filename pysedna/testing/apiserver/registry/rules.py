@@ -1,8 +1,11 @@
-"""CEL rules of custom resources (`x-kubernetes-validations`): compiled with their definition, evaluated at each write.
+"""The CEL validation rules of custom resources (`x-kubernetes-validations`).
 
-In a rule, `self` is the value whose schema has the rule, and `oldSelf` what the value was before an update. Rules are
-compiled without the types of the fields. So a misspelled field is an error when an object is written, whereas a real
-API server refuses the definition. A rule that only a real API server can evaluate is skipped.
+Rules are compiled when their CustomResourceDefinition is written, and evaluated at each write of an object. In a rule,
+`self` is the value whose schema has the rule, and `oldSelf` is the same value before an update.
+
+Rules are compiled without the types of the fields. A misspelled field name therefore causes an error only when an
+object is written, whereas a real API server already rejects the definition. A rule that only a real API server can
+evaluate is skipped.
 """
 
 import re
@@ -24,9 +27,10 @@ UNCHECKED = FieldError.invalid(
 )
 """Reported instead of evaluating rules if an object violates its schema in a way that rules do not expect."""
 
-# Errors of our evaluator where a real one has a value: it knows dates and durations, and allows more iterations.
+# Matches errors that our evaluator raises for rules that a real API server can evaluate. A real API server supports
+# dates and durations, and allows more iterations.
 _OWN_LIMIT = re.compile("No matching overloads found.*|Iteration budget exceeded")
-_EACH = None  # a step to all items of a list, or to all fields of a map
+_EACH = None  # a path step that stands for every item of a list, or every field of a map
 _Steps: TypeAlias = tuple[str | None, ...]
 _ROOT = {name: {"type": "string"} for name in ("apiVersion", "kind")} | {
     "metadata": {"properties": {name: {"type": "string"} for name in ("name", "generateName")}}
@@ -39,9 +43,9 @@ _EXPRESSIONS = Expressions("self", "oldSelf")
 
 
 def definition_problems(schema: Json, path: str, *, has_old: bool = True) -> Iterator[FieldError]:
-    """What is wrong with the rules of one part of a schema, which is at `path` in the definition.
+    """Yield the errors in the rules of one schema node, which is at `path` in the CustomResourceDefinition.
 
-    `has_old` is whether its value can be matched with the one before an update.
+    `has_old` says whether a value of this node can be matched with its previous value during an update.
     """
     for index, rule in enumerate(schema.get(RULES) or ()):
         where = f"{path}.{RULES}[{index}]"
@@ -57,7 +61,7 @@ def definition_problems(schema: Json, path: str, *, has_old: bool = True) -> Ite
 
 
 class Rules:
-    """All rules of the schema of a custom resource. False if there are none."""
+    """All CEL rules in the schema of a custom resource. An instance is falsy if the schema has no rules."""
 
     def __init__(self, schema: Json) -> None:
         self._root = {**schema, "properties": {**(schema.get("properties") or {}), **_ROOT}}
@@ -69,7 +73,10 @@ class Rules:
         return bool(self._places)
 
     def problems(self, obj: Json, old: Json | None) -> Iterator[FieldError]:
-        """Yield the rules that an object breaks. Like a real API server, it accepts what an update does not change."""
+        """Yield an error for each rule that an object violates.
+
+        As in a real API server, a value that an update leaves unchanged is checked only by rules that use `oldSelf`.
+        """
         for steps, schema in self._places:
             for path, value, before in _values(obj, old, self._root, steps, ""):
                 rules = [rule for rule in schema[RULES] if _applies(rule, value, before)]
@@ -79,7 +86,7 @@ class Rules:
                         yield _field_error(rule, path, value, text)
 
     def _violation(self, rule: Mapping[str, str], variables: Mapping[str, Any]) -> str:
-        """What to say about the value, or nothing if it keeps the rule or the rule is skipped."""
+        """Return the error message for a violated rule, or "" if the rule is satisfied or skipped."""
         if rule.get("optionalOldSelf"):
             return self._skip(rule, "optionalOldSelf is not supported")
         try:
@@ -115,7 +122,7 @@ def _field_error(rule: Mapping[str, str], path: str, value: object, text: str) -
 
 
 def _places(schema: Json, steps: _Steps) -> Iterator[tuple[_Steps, Json]]:
-    """The parts of a schema that have rules, with the steps from the object to their values."""
+    """Yield each schema node that has rules, with the path steps that lead from the object's root to its values."""
     if schema.get(RULES):
         yield steps, schema
     for name, child in (schema.get("properties") or {}).items():
@@ -126,7 +133,7 @@ def _places(schema: Json, steps: _Steps) -> Iterator[tuple[_Steps, Json]]:
 
 
 def _values(value: Any, old: Any, schema: Json, steps: _Steps, path: str) -> Iterator[tuple[str, Any, Any]]:
-    """The values that are not null at the end of the steps, with their paths and their old values."""
+    """Follow `steps` from `value`, and yield the path, the value and the old value of each non-null value reached."""
     if value is None:
         return
     if not steps:
@@ -151,7 +158,7 @@ def _values(value: Any, old: Any, schema: Json, steps: _Steps, path: str) -> Ite
 
 
 def _to_cel(value: Any, schema: Mapping[str, Any]) -> Any:
-    """The value as rules see it: the fields that the schema lists, under names that CEL allows."""
+    """Return a value as CEL rules see it: with only the fields that the schema declares, and their names escaped."""
     if isinstance(value, list):
         return [_to_cel(item, schema.get("items") or {}) for item in value]
     if isinstance(value, dict):

@@ -11,7 +11,7 @@ _COPIED = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
 
 
 def from_object(kind: Kind, obj: Json) -> Json:
-    """The Scale of an object."""
+    """Return the Scale of an object."""
     paths = _paths(kind)
     status: Json = {"replicas": _value(obj, paths.status) or 0}
     selector = _value(obj, paths.selector)
@@ -29,7 +29,11 @@ def from_object(kind: Kind, obj: Json) -> Json:
 
 
 def set_replicas(kind: Kind, obj: Json, scale: Json) -> Json:
-    """The object with the replicas of a Scale, whose resourceVersion becomes the precondition. Raises 422."""
+    """Return the object with the replica count of a Scale.
+
+    The Scale's resourceVersion is copied to the object, so that it becomes the precondition of the update. Raises a 422
+    error if the replica count is invalid.
+    """
     name = obj["metadata"]["name"]
     replicas = (scale.get("spec") or {}).get("replicas", 0)
     if isinstance(replicas, bool) or not isinstance(replicas, int) or replicas < 0:

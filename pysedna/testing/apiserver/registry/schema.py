@@ -1,7 +1,8 @@
 """Structural schemas of custom resources: pruning, defaulting and validation of objects.
 
-jsonschema validates, with the schema rewritten as plain JSON Schema (nullable, int-or-string) and the errors reworded
-like those of the API server. Patterns are RE2. Pruning and defaulting are implemented here, CEL rules in `rules`.
+Objects are validated with the library jsonschema. For this, the schema's extensions (nullable, int-or-string) are
+rewritten as plain JSON Schema, and the errors are reworded to match the API server's messages. Patterns use RE2 syntax.
+Pruning and defaulting are implemented in this module, and CEL rules in the module `rules`.
 """
 
 import copy
@@ -35,7 +36,7 @@ _COPIED = frozenset({"enum", "format", "multipleOf", "pattern", "required", "uni
     f"{end}{what}" for end in ("min", "max") for what in ("imum", "Length", "Items", "Properties")
 ) | {"exclusiveMinimum", "exclusiveMaximum"}
 
-# A value with such a problem may not have the type that CEL rules expect.
+# After an error with one of these reasons, CEL rules are not evaluated, because a value may not have the expected type.
 _BLOCKING = frozenset(f"FieldValue{what}" for what in ("NotSupported", "Required", "TooLong", "TooMany", "TypeInvalid"))
 
 format_checker = FormatChecker(formats=())
@@ -87,21 +88,22 @@ class StructuralSchema:
         return self._rules.skipped
 
     def prune(self, obj: Json) -> tuple[Json, list[str]]:
-        """A copy without the fields that the schema does not specify, and the paths of these fields."""
+        """Return a copy of the object without the fields that the schema does not specify, and the dropped paths."""
         dropped: list[str] = []
         return _prune_object(obj, self._schema, "", dropped, root=True), sorted(dropped)
 
     def default(self, obj: Json) -> Json:
-        """A copy with the defaults of missing fields, and without nulls that are not allowed."""
+        """Return a copy of the object with defaults for missing fields, and without nulls that the schema forbids."""
         result: Json = _set_defaults(obj, self._schema)
         return result
 
     def problems(self, obj: Json, old: Json | None = None) -> list[FieldError]:
-        """The validation errors of an object, ordered by field. `old` is the object that it replaces."""
+        """Return the validation errors of an object, ordered by field. `old` is the object before an update."""
         errors = (error for error in self._validator.iter_errors(obj) if not _is_ratcheted(error, obj, old))
         found = [problem for error in errors for problem in _field_errors(error)]
         repeated = list(duplicates(obj, self._schema))
-        if repeated and not any(duplicates(old, self._schema)):  # one duplicate in the old object excuses all
+        # If the old object already had a duplicate in any list, the update may have duplicates in every list.
+        if repeated and not any(duplicates(old, self._schema)):
             found += repeated
         if self._rules and any(problem.reason in _BLOCKING for problem in found):
             found.append(UNCHECKED)
@@ -110,13 +112,16 @@ class StructuralSchema:
         return sorted(dict.fromkeys(found), key=lambda problem: problem.field)
 
     def null_problems(self, obj: Json) -> list[FieldError]:
-        """The validation errors about nulls. `default` removes nulls, so these errors must be found before."""
+        """Return the validation errors about null values. Call this before `default`, which removes such nulls."""
         errors = (error for error in self._validator.iter_errors(obj) if error.instance is None)
         return [problem for error in errors for problem in _field_errors(error)]
 
 
 def _is_ratcheted(error: ValidationError, new: Any, old: Any) -> bool:
-    """Whether an update leaves an invalid value unchanged, which KEP-4008 allows. Lists are compared as a whole."""
+    """Return whether an error is about a value that the update leaves unchanged.
+
+    Validation ratcheting (KEP-4008) ignores such errors. Lists are compared as a whole.
+    """
     if old is not None and not error.absolute_path:
         return all(new.get(name) == old.get(name) for name in {*new, *old} - {"metadata", "status"})
     for step in error.absolute_path:
@@ -175,7 +180,7 @@ def _set_defaults(value: Any, schema: Mapping[str, Any]) -> Any:
 
 
 def _rewrite(schema: Json) -> Json:
-    """The schema as plain JSON Schema, without descriptions."""
+    """Return the schema as plain JSON Schema, without descriptions."""
     result: Json = {name: value for name, value in schema.items() if name in _COPIED and value is not None}
     kind = schema.get("type")
     if schema.get(INT_OR_STRING):
@@ -196,7 +201,7 @@ def _rewrite(schema: Json) -> Json:
         if name in schema and not (name == "additionalProperties" and isinstance(schema[name], bool)):
             result[name] = _rewrite(schema[name])
     for name in JUNCTORS:
-        # The branches of int-or-string only repeat its types.
+        # The anyOf of an int-or-string field only repeats the two types that were set above, so leave it out.
         if schema.get(name) and not (schema.get(INT_OR_STRING) and name == "anyOf"):
             result[name] = [_rewrite(branch) for branch in schema[name]]
     return result
@@ -214,9 +219,9 @@ def _field_errors(error: ValidationError) -> Iterator[FieldError]:
                 if name not in value:
                     yield FieldError.required(f"{path}.{name}" if path else name)
         case "type":
-            wanted = [limit] if isinstance(limit, str) else [choice for choice in limit if choice != "null"]
+            expected = [limit] if isinstance(limit, str) else [choice for choice in limit if choice != "null"]
             found = _type_name(value)
-            text = f'{where} in body must be of type {",".join(wanted)}: "{found}"'
+            text = f'{where} in body must be of type {",".join(expected)}: "{found}"'
             yield FieldError(where, f'Invalid value: "{found}": {text}', "FieldValueTypeInvalid")
         case "enum":
             yield FieldError.unsupported(where, value, [choice for choice in limit if choice is not None])
@@ -238,7 +243,7 @@ def _field_errors(error: ValidationError) -> Iterator[FieldError]:
 
 
 def _rule_text(rule: str, limit: object, error: ValidationError) -> str:
-    """The API server's message for common rules, jsonschema's for others."""
+    """Return the error text for a schema keyword: the API server's for common keywords, otherwise jsonschema's."""
     exclusive = isinstance(error.schema, Mapping) and error.schema.get(f"exclusive{rule.capitalize()}")
     bound = f"{'' if exclusive else 'or equal to '}{limit}"
     texts = {

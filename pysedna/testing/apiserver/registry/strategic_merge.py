@@ -1,8 +1,8 @@
 """Strategic merge patches of built-in kinds.
 
-Maps are merged as in a JSON merge patch. Lists with a merge key and sets are merged by item instead of replaced; the
-`Schema` of a kind tells which lists these are. The directives `$patch` (merge, replace, delete), `$retainKeys`,
-`$deleteFromPrimitiveList/...` and `$setElementOrder/...` work as in the API server.
+Maps are merged as in a JSON merge patch. Lists that have a merge key, and lists that are sets, are merged item by item
+instead of being replaced. The `Schema` of a kind identifies these lists. The directives `$patch` (merge, replace,
+delete), `$retainKeys`, `$deleteFromPrimitiveList/...` and `$setElementOrder/...` work as in the API server.
 """
 
 from __future__ import annotations
@@ -81,17 +81,21 @@ def _merge_list(schema: Schema, current: list[Any], patch: list[Any]) -> list[An
 
 
 def _reorder(schema: Schema, items: list[Any], patch: list[Any], server: list[Any]) -> list[Any]:
-    """Sort merged items like the API server.
+    """Sort the items of a merged list in the same way as the API server.
 
-    The items of the patch keep its order. Another item is put before one of them only if it was there on the server.
+    The items that the patch mentions keep the order that they have in the patch. Any other item is placed before such
+    an item only if it also came before that item in the stored list, `server`.
     """
 
     def identity(item: Any) -> Any:
         return item.get(schema.keys[0]) if schema.keys and isinstance(item, dict) else item
 
-    wanted, had = [identity(item) for item in patch], [identity(item) for item in server]
-    named = sorted((item for item in items if identity(item) in wanted), key=lambda item: wanted.index(identity(item)))
-    others = [item for item in items if identity(item) not in wanted]
+    order_in_patch, had = [identity(item) for item in patch], [identity(item) for item in server]
+    named = sorted(
+        (item for item in items if identity(item) in order_in_patch),
+        key=lambda item: order_in_patch.index(identity(item)),
+    )
+    others = [item for item in items if identity(item) not in order_in_patch]
     result: list[Any] = []
     for item in named:
         name = identity(item)
@@ -102,7 +106,7 @@ def _reorder(schema: Schema, items: list[Any], patch: list[Any], server: list[An
 
 
 def _plain(value: Any, schema: Schema) -> Any:
-    """A value from a patch, without directives and nulls."""
+    """Return a value from a patch without its directives and nulls."""
     if isinstance(value, dict):
         return strategic_merge({}, value, schema)
     return [_plain(item, schema.items or FREE) for item in value] if isinstance(value, list) else value

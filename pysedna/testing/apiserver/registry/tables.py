@@ -1,4 +1,7 @@
-"""Tables as printed by `kubectl get`: the columns of a real API server, or the printer columns of custom resources."""
+"""Builds the tables that `kubectl get` prints.
+
+Built-in kinds have the same columns as in a real API server. Custom resources have the printer columns of their CRD.
+"""
 
 import time
 from collections.abc import Callable, Sequence
@@ -26,7 +29,7 @@ _NAME = Heading("Name", format="name", description="Name of the object, unique a
 
 
 def headings(kind: Kind) -> list[Json]:
-    """The column definitions for a kind."""
+    """Return the column definitions for a kind."""
     if kind.custom is not None:
         custom = [
             Heading(column.name, column.type, column.format, column.priority, column.description)
@@ -38,7 +41,7 @@ def headings(kind: Kind) -> list[Json]:
 
 
 def cells(kind: Kind, obj: Json, *, now: float) -> Cells:
-    """The cells of an object's row."""
+    """Return the cells of an object's row."""
     name = obj["metadata"]["name"]
     if kind.custom is not None:
         return [name, *(_column_value(column.type, column.path.find(obj), now) for column in kind.custom.columns)]
@@ -49,7 +52,10 @@ def cells(kind: Kind, obj: Json, *, now: float) -> Cells:
 
 
 def _heading(text: str) -> Heading:
-    """Parse a column: `Name`, `+Wide` (only shown with -o wide), `Count:integer`."""
+    """Parse a column description from `_TABLES`, such as `Name`, `Count:integer` or `+Node`.
+
+    A leading "+" means that the column is shown only with -o wide.
+    """
     name, _, type = text.lstrip("+").partition(":")
     if name == "Name":
         return _NAME._replace(priority=int(text.startswith("+")))
@@ -57,7 +63,11 @@ def _heading(text: str) -> Heading:
 
 
 def _column_value(type: str, found: Sequence[Any], now: float) -> Any:
-    """The first value that was found, or None if it does not have the type of the column. Any value can be a string."""
+    """Return the cell for a printer column, given the values that its JSONPath found.
+
+    The cell is the first value, or None if that value does not have the column's type. A column of type string accepts
+    any value.
+    """
     match type, found[0] if found else None:
         case _, None:
             return "<no value>" if found and type == "string" else None
@@ -186,10 +196,10 @@ def _daemon_set(obj: Json, now: float) -> Cells:
 def _job(obj: Json, now: float) -> Cells:
     spec, status = obj["spec"], obj.get("status") or {}
     parallelism = spec.get("parallelism", 0)
-    wanted = spec.get("completions", f"1 of {parallelism}" if parallelism > 1 else 1)
+    desired = spec.get("completions", f"1 of {parallelism}" if parallelism > 1 else 1)
     start, end = (unix_time(status.get(name), None) for name in ("startTime", "completionTime"))
     duration = "" if start is None else human_duration((end or now) - start)
-    return [_job_status(obj), f"{status.get('succeeded', 0)}/{wanted}", duration, *_template(spec)]
+    return [_job_status(obj), f"{status.get('succeeded', 0)}/{desired}", duration, *_template(spec)]
 
 
 def _job_status(obj: Json) -> str:
@@ -210,13 +220,13 @@ def _autoscaler(obj: Json, now: float) -> Cells:
 
 
 def _metric(metric: Json) -> str:
-    """The target of a metric. The embedded cluster has no current values."""
+    """Format a metric as "current/target". The current value is always unknown in the embedded cluster."""
     about = metric.get(metric["type"][:1].lower() + metric["type"][1:]) or {}
     target = about.get("target") or {}
     utilization = target.get("averageUtilization")
-    wanted = target.get("averageValue") or target.get("value") if utilization is None else f"{utilization}%"
+    desired = target.get("averageValue") or target.get("value") if utilization is None else f"{utilization}%"
     name = about.get("name")
-    return f"{name}: <unknown>/{wanted}" if name else f"<unknown>/{wanted}"
+    return f"{name}: <unknown>/{desired}" if name else f"<unknown>/{desired}"
 
 
 def _service(obj: Json, now: float) -> Cells:
@@ -329,7 +339,10 @@ _TABLES: dict[str, tuple[str, _Row]] = {
 
 
 def table(kind: Kind, objects: Sequence[Json], metadata: Json, *, rows_hold: str, with_headings: bool = True) -> Json:
-    """A Table of objects. `rows_hold`: whether each row contains the object's Metadata, the whole Object, or None."""
+    """Return a Table with one row per object.
+
+    :param rows_hold: how much of its object each row includes: "Metadata", "Object" (the whole object) or "None"
+    """
     now = time.time()
     rows = []
     for obj in objects:
@@ -348,5 +361,5 @@ def table(kind: Kind, objects: Sequence[Json], metadata: Json, *, rows_hold: str
 
 
 def partial(obj: Json) -> Json:
-    """The PartialObjectMetadata of an object."""
+    """Return the PartialObjectMetadata of an object."""
     return {"kind": "PartialObjectMetadata", "apiVersion": "meta.k8s.io/v1", "metadata": obj["metadata"]}

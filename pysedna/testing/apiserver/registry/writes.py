@@ -1,7 +1,7 @@
-"""Writes: what the API does between a request and the store.
+"""Carries out write requests: decodes the body, calls the admission webhooks, and updates the store.
 
-Admission webhooks are asked in between, so writes are coroutines; without any webhooks they finish in one step. Nothing
-is locked while webhooks answer. If the object changes in the meantime, the write starts again from the new state.
+Writes are coroutines because they wait for webhooks. If there are no webhooks, a write finishes without suspending.
+No lock is held during a webhook call. If the object changes in the meantime, the write starts again from the new state.
 """
 
 from collections.abc import Callable
@@ -24,7 +24,7 @@ from pysedna.testing.apiserver.store import DeleteOptions, Deletion, FieldError,
 from pysedna.testing.apiserver.store.failures import conflict, unreadable_patch, version_conflict
 
 _ATTEMPTS = 5
-"""How often a write starts again because its object changed while webhooks were asked."""
+"""The maximum number of attempts at a write whose object keeps changing while the webhooks are being called."""
 _BODIES = {"binding": RequestKind("", "v1", "Binding"), "scale": RequestKind("autoscaling", "v1", "Scale")}
 _BINDING = ResourceType("", "v1", "Binding", "bindings")
 _SCALE = ResourceType("autoscaling", "v1", "Scale", "scales")
@@ -34,8 +34,8 @@ Operation = Literal["CREATE", "UPDATE", "DELETE"]
 class Writes:
     """Creates, changes and deletes the objects of a registry.
 
-    :param call_webhook: sends a review to a webhook, and returns the body of its response or raises `CallError`.
-        With None, webhook configurations have no effect.
+    :param call_webhook: a function that sends an AdmissionReview to a webhook, and returns the body of the response or
+        raises `CallError`. If it is None, webhook configurations have no effect.
     """
 
     def __init__(self, registry: Registry, call_webhook: Call | None) -> None:
@@ -62,7 +62,7 @@ class Writes:
         await review.validate(self._registry.as_served(kind, draft), None)
         if options.dry_run:
             return draft
-        if kind.resource.namespaced:  # which may have been deleted in the meantime
+        if kind.resource.namespaced:  # the namespace may have been deleted while the webhooks were being called
             self._registry.check_namespace(kind, namespace, obj)
         stored = self._store.store_draft(kind.resource, draft)
         self._registry.settle()
@@ -83,7 +83,8 @@ class Writes:
             with decoding(kind.resource.kind):
                 new = patches.apply(media_type, patch, old, schema_of(kind.resource))
             uid, version = metadata_of(new).get("uid"), metadata_of(new).get("resourceVersion")
-            is_stale = version and version != old["metadata"]["resourceVersion"]  # that conflict comes first
+            # If both the resourceVersion and the uid differ, the resourceVersion conflict is the error to report.
+            is_stale = version and version != old["metadata"]["resourceVersion"]
             if uid and uid != old["metadata"]["uid"] and not is_stale:
                 problem = FieldError.invalid("metadata.uid", uid, "field is immutable")
                 raise invalid(kind.resource.group, kind.resource.kind, key.name, [problem])
@@ -97,7 +98,7 @@ class Writes:
     async def apply(
         self, kind: Kind, key: ObjectKey, config: Json, subresource: str | None, options: WriteOptions
     ) -> tuple[Stored, bool]:
-        """Server-side apply. The result also tells whether it created the object."""
+        """Perform a server-side apply, and return the stored object and whether the apply created it."""
 
         def change(old: Json | None) -> Json:
             return self._registry.server_side_apply(kind, old, config, subresource, options)
@@ -108,7 +109,7 @@ class Writes:
         if uid := obj["metadata"].get("uid"):
             text = f"uid mismatch: the provided object specified uid {uid}, and no existing object was found"
             raise conflict(kind.resource, key.name, text)
-        obj["metadata"].pop("resourceVersion", None)  # a precondition only if the object exists
+        obj["metadata"].pop("resourceVersion", None)  # resourceVersion is a precondition only for an existing object
         if obj["metadata"].setdefault("name", key.name) != key.name:
             text = f"the name of the object ({obj['metadata']['name']}) does not match the name on the URL ({key.name})"
             raise BadRequestError(text)
@@ -141,9 +142,9 @@ class Writes:
         """Delete all matching objects, and return them as they were before."""
         chosen = self._store.list(kind.resource, **selection)
         for stored in chosen.items:
-            # As in Kubernetes, webhooks get the name of an object only as part of it.
+            # As in Kubernetes, the admission request has an empty name. Webhooks find the name in oldObject.
             review = self._review("DELETE", kind, ObjectKey(stored.key.namespace, ""), None, options)
-            with suppress(NotFoundError):  # deleted in the meantime
+            with suppress(NotFoundError):  # the object may have been deleted in the meantime
                 await self._delete(kind, stored.key, deletion, options, review)
         return chosen
 
@@ -167,9 +168,10 @@ class Writes:
         options: WriteOptions,
         change: Callable[[Json], Json],
     ) -> Stored:
-        """Store what `change` makes of an object, or of its Scale.
+        """Call `change` with the current object (or its Scale, for the scale subresource), and store the result.
 
-        Other writes happen while webhooks are asked. If one has changed the object, this starts again.
+        Other writes can happen while the webhooks are being called. If such a write changes the object, the update
+        starts again from the new state.
         """
         scaled = subresource == "scale"
         review = self._review("UPDATE", kind, key, subresource, options)
@@ -200,14 +202,14 @@ class Writes:
         raise version_conflict(kind.resource, key.name)
 
     def _decode(self, kind: Kind, old: Json | None, body: Json, subresource: str | None, options: WriteOptions) -> Json:
-        """Return the object in a body with its defaults and the managers of its fields."""
+        """Return the object in a request body, with its defaults and its updated `metadata.managedFields`."""
         obj = self._registry.decode(kind, old, body, subresource, options)
         return self._registry.update_managed_fields(kind, old, obj, subresource, options)
 
     # Webhooks
 
     async def _mutate(self, review: Review, kind: Kind, new: Json, old: Json | None) -> Json:
-        """Return an object as the mutating webhooks want it. It may still be invalid."""
+        """Return the object with the patches of the mutating webhooks applied. The result is not yet validated."""
 
         def complete(patched: Json) -> Json:
             return self._registry.decode(kind, old, patched, None, WriteOptions(quiet=True))
@@ -217,7 +219,7 @@ class Writes:
     def _review(
         self, operation: Operation, kind: Kind, key: ObjectKey, subresource: str | None, options: WriteOptions
     ) -> Review | None:
-        """Return what asks the webhooks about a write, or None if there are none."""
+        """Return the `Review` that calls the webhooks for a write, or None if there are no webhooks to call."""
         if self._call_webhook is None or not has_webhooks(self._store, kind.resource):
             return None
         name = f"{operation.capitalize()}Options"

@@ -1,17 +1,20 @@
 """A versioned object store in memory that follows the rules of the Kubernetes API server.
 
-It uses no I/O, clock, lock or thread. The embedded cluster (`pysedna.testing.cluster`) serves it over HTTP, and
+The store uses no I/O, clock, lock or thread. The embedded cluster (`pysedna.testing.cluster`) serves it over HTTP, and
 `pysedna.testing.FakeClient` calls it directly, so both behave alike.
 
-- `Store` holds all resources with one `resourceVersion` counter and one bounded history of events. Each write creates
-  one version (deleting a pod creates two, because it is marked first); a write that changes nothing creates none.
+- `Store` holds all resources, with one `resourceVersion` counter and one bounded history of events. Each write creates
+  one version, and a write that changes nothing creates none. Deleting a pod creates two versions, because the pod
+  first gets a deletionTimestamp.
 - `ResourceType` describes a kind. `Hooks` add defaults and validation.
-- `Stored` is one version of an object: a plain dict that must not be changed, and its JSON, which is encoded once.
-- `Store.list` can return any version that is still in the history. `Store.watch` returns a `Watch`, which is polled and
-  buffers no events: a slow reader costs nothing, and eventually gets an `ExpiredError`.
+- `Stored` is one version of an object. It holds a plain dict, which must not be changed, and the object's JSON, which
+  is encoded only once.
+- `Store.list` can return any version that is still in the history. `Store.watch` returns a `Watch`, which the caller
+  polls. A `Watch` buffers no events, so a slow reader uses no extra memory, but eventually gets an `ExpiredError`.
 - Errors are `informers.errors.ApiError`s with the API server's reasons, messages, details and causes.
 
-The caller must serialize all calls (with a lock or an event loop). `now` returns the time in epoch seconds.
+The caller must serialize all calls, with a lock or an event loop. The caller also provides the time, through the
+function `now`, which returns seconds since the epoch.
 """
 
 from informers import Json

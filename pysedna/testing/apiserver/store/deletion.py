@@ -1,7 +1,7 @@
-"""Deleting objects: immediately, or after their finalizers and grace period.
+"""Deletes objects, either immediately or after their finalizers are removed and their grace period has ended.
 
-The rules are those of the API server's generic registry. Dependents are left to a garbage collector, which the
-finalizers `orphan` and `foregroundDeletion` instruct.
+The rules are the same as in the API server's generic registry. The store does not delete dependents. That is the task
+of a garbage collector, which learns the propagation policy from the finalizers `orphan` and `foregroundDeletion`.
 """
 
 from informers import Json
@@ -39,7 +39,7 @@ def check(table: Table, old: Stored, options: DeleteOptions) -> None:
 def mark(table: Table, old: Json, options: DeleteOptions, now: float) -> Json | None:
     """Return the object marked for deletion, or None if it can be removed immediately.
 
-    A pod is always marked, though it may be removed right after that (see `is_finished`).
+    A pod is always marked for deletion first, even if it can be removed right afterwards (see `is_finished`).
     """
     metadata = dict(old["metadata"])
     finalizers = _finalizers(metadata.get("finalizers") or [], options.propagation)
@@ -67,7 +67,7 @@ def mark(table: Table, old: Json, options: DeleteOptions, now: float) -> Json | 
 
 
 def is_finished(table: Table, new: Json) -> bool:
-    """Whether a marked object can be removed now."""
+    """Return whether the object is marked for deletion and nothing delays its removal any longer."""
     metadata = new["metadata"]
     waiting = "deletionTimestamp" not in metadata or metadata.get("deletionGracePeriodSeconds", 0) != 0
     return not waiting and not metadata.get("finalizers") and not _has_other_holds(table, new)
@@ -76,9 +76,9 @@ def is_finished(table: Table, new: Json) -> bool:
 def _finalizers(finalizers: list[str], propagation: str | None) -> list[str]:
     if not propagation:
         return finalizers
-    wanted = {"Orphan": [ORPHAN], "Foreground": [FOREGROUND]}.get(propagation, [])
-    kept = [finalizer for finalizer in finalizers if finalizer not in (ORPHAN, FOREGROUND) or finalizer in wanted]
-    return kept + [finalizer for finalizer in wanted if finalizer not in kept]
+    desired = {"Orphan": [ORPHAN], "Foreground": [FOREGROUND]}.get(propagation, [])
+    kept = [finalizer for finalizer in finalizers if finalizer not in (ORPHAN, FOREGROUND) or finalizer in desired]
+    return kept + [finalizer for finalizer in desired if finalizer not in kept]
 
 
 def _grace(table: Table, old: Json, options: DeleteOptions) -> int:

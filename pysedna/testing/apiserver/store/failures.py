@@ -70,7 +70,11 @@ def already_exists(resource: ResourceType, name: str, *, deleting: bool = False)
 
 
 def conflict(resource: ResourceType, name: str, text: str, *, word: str = "") -> ConflictError:
-    """`word` replaces the plural if the API server names something else (the kind, or `pods/binding`)."""
+    """Return a 409 Conflict error for an object.
+
+    The message normally names the resource by its plural. Pass `word` where the real API server uses another name,
+    such as the kind or `pods/binding`.
+    """
     word = word or resource.plural
     qualified = f"{word}.{resource.group}" if resource.group else word
     message = f'Operation cannot be fulfilled on {qualified} "{name}": {text}'
@@ -144,7 +148,7 @@ def too_large(version: int, current: int) -> ServerTimeoutError:
 
 
 def parse_version(text: str | None) -> int | None:
-    """Parse a resourceVersion parameter; None if it is not set."""
+    """Parse a resourceVersion parameter. Return None if the parameter is not set."""
     if not text:
         return None
     if not text.isascii() or not text.isdigit():

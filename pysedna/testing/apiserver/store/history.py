@@ -19,7 +19,7 @@ class Table:
         self.objects: dict[str, Stored] = {}
         self.events: list[Event] = []
         self.forgotten = 0
-        """The version of the newest event that was removed."""
+        """The version of the newest event that compaction has removed from `events`."""
         self._paths: list[str] = []
 
     def get(self, key: ObjectKey) -> Stored | None:
@@ -37,13 +37,14 @@ class Table:
         del self._paths[bisect_left(self._paths, path)]
 
     def events_after(self, version: int, limit: int | None = None) -> list[Event]:
-        """Return the events after `version`, oldest first, at most `limit`."""
+        """Return the events after `version`, oldest first. If `limit` is given, return at most that many."""
         start = bisect_right(self.events, version, key=_version)
         return self.events[start:] if limit is None else self.events[start : start + limit]
 
     def overlay(self, version: int) -> dict[str, Stored | None]:
-        """Return how the state at `version` differs from the current one: the older object, or None if it did not
-        exist.
+        """Return the state at `version` of every object that has changed since then.
+
+        The result maps the path of each such object to its earlier state, or to None if it did not exist yet.
         """
         changed: dict[str, Stored | None] = {}
         for event in self.events_after(version):
@@ -51,14 +52,15 @@ class Table:
         return changed
 
     def walk(self, start: str, namespace: str, overlay: Mapping[str, Stored | None]) -> Iterator[Stored]:
-        """Yield the objects from path `start` on, in order, of one namespace or all, with the changes in `overlay`
-        applied.
+        """Yield the objects in the order of their paths, beginning at the path `start`.
+
+        An empty `namespace` means all namespaces. The entries of `overlay` take the place of the current objects.
         """
         if overlay:
             paths = sorted({*self._paths, *overlay})
         else:
             paths = self._paths
-        # "0" is the character after "/", so this is the first path after the namespace.
+        # "0" is the character after "/", so "NAMESPACE0" sorts right after all paths that start with "NAMESPACE/".
         first = bisect_left(paths, max(start, f"{namespace}/") if namespace else start)
         last = bisect_left(paths, f"{namespace}0") if namespace else len(paths)
         for path in paths[first:last]:

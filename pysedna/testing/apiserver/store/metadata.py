@@ -52,7 +52,10 @@ def generate_name(prefix: str, suffix: str) -> str:
 
 
 def for_update(resource: ResourceType, key: ObjectKey, old: Stored, obj: Json, subresource: str | None) -> Json:
-    """Return the next state of `old`: checks preconditions, and ignores fields that the endpoint may not change."""
+    """Return the object that results from updating `old` with `obj`.
+
+    The preconditions (uid and resourceVersion) are checked, and fields that the endpoint may not change are ignored.
+    """
     metadata = _metadata(obj)
     _check_namespace(resource, metadata, key.namespace)
     if not metadata.get("name"):
@@ -93,20 +96,23 @@ def with_generation(resource: ResourceType, old: Json, new: Json) -> Json:
 
 
 def with_version(obj: Json, version: int) -> Json:
-    """Return the object as it is stored: with its resourceVersion, and apiVersion and kind first."""
+    """Return the object as it is stored: with its resourceVersion set, and with apiVersion and kind as first fields."""
     metadata = {**obj["metadata"], "resourceVersion": str(version)}
     return {"apiVersion": obj["apiVersion"], "kind": obj["kind"], **obj, "metadata": metadata}
 
 
 def same(old: Any, new: Any) -> bool:
-    """Whether two values are equal. Python treats True and 1 as equal, so equal values are also compared as JSON."""
+    """Return whether two JSON values are equal.
+
+    Python treats True and 1 as equal, so values that are equal in Python are also compared as JSON text.
+    """
     if old != new:
         return False
     return msgspec.json.encode(old, order="sorted") == msgspec.json.encode(new, order="sorted")
 
 
 def is_unchanged(old: Json, new: Json) -> bool:
-    """Whether two objects are equal, apart from the times in `managedFields`."""
+    """Return whether two objects are equal, apart from the times in `managedFields`."""
     rest = {"metadata": None}
     return {**old, **rest} == {**new, **rest} and same(_without_times(old), _without_times(new))
 

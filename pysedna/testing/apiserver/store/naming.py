@@ -61,7 +61,10 @@ def metadata_problems(resource: ResourceType, metadata: Json) -> Iterator[FieldE
 
 
 def _name_problem(resource: ResourceType, name: str) -> str | None:
-    """Most names must be DNS subdomains, some DNS labels, and some only valid URL path segments."""
+    """Return why a name is invalid for the resource, or None if it is valid.
+
+    Most resources require a DNS subdomain. Some require a DNS label, and some accept any valid URL path segment.
+    """
     if resource.group in _PATH_GROUPS or resource.qualified == "ipaddresses.networking.k8s.io":
         bad = next((part for part in "/%" if part in name), None)
         return f"may not be '{name}'" if name in (".", "..") else bad and f"may not contain '{bad}'"

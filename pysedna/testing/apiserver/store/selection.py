@@ -1,4 +1,4 @@
-"""`Selection`: the objects that a list or watch includes, by namespace, labels and fields. Also the pages of a list."""
+"""`Selection` filters the objects of a list or watch by namespace, labels and fields. `Listing` is a page of a list."""
 
 import base64
 import binascii
@@ -11,7 +11,7 @@ from informers import BadRequestError, FieldSelector, Json, LabelSelector, Selec
 from pysedna.testing.apiserver import documents
 from pysedna.testing.apiserver.store.types import ResourceType, Stored
 
-# Clients repeat the same few selectors.
+# Cache the parsed selectors, because clients send the same few selectors again and again.
 _parse_labels = lru_cache(LabelSelector.parse)
 _parse_fields = lru_cache(FieldSelector.parse)
 
@@ -28,8 +28,9 @@ class Selection:
     def parse(
         cls, resource: ResourceType, namespace: str | None, label_selector: str | None, field_selector: str | None
     ) -> "Selection":
-        """Parse the selectors. Raises `BadRequestError` for invalid syntax and for fields that the resource does not
-        support.
+        """Parse the selectors of a request.
+
+        Raises `BadRequestError` for invalid syntax, and for a field selector that the resource does not support.
         """
         try:
             labels = _parse_labels(label_selector or "")
@@ -58,13 +59,13 @@ class Selection:
 
 @dataclass(frozen=True, slots=True)
 class Listing:
-    """One page of a list: items sorted by key, their version, and how to continue."""
+    """One page of a list: the items sorted by key, the list's resource version, and the continue token."""
 
     items: list[Stored]
     version: int
     continue_: str = ""
     remaining: int | None = None
-    """Number of objects that follow. None if there are none, or if a selector makes it unknown."""
+    """The number of objects after this page. None on the last page, or if a selector makes the number unknown."""
 
 
 def encode_continue(version: int, start: str) -> str:
@@ -73,7 +74,10 @@ def encode_continue(version: int, start: str) -> str:
 
 
 def decode_continue(token: str) -> tuple[int, str]:
-    """Return the version and first path of a continue token; version -1 means the latest. Raises `BadRequestError`."""
+    """Return the resource version and the path at which a continue token resumes the list.
+
+    The version -1 stands for the latest version. Raises `BadRequestError` if the token is malformed.
+    """
     try:
         decoded = documents.read(base64.urlsafe_b64decode(token + "=" * (-len(token) % 4)))
         version, start = decoded["rv"], decoded["start"]

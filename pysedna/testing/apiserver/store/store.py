@@ -1,7 +1,7 @@
-"""`Store`: all resources, with one version counter and one bounded history.
+"""`Store`: holds all resources, with one resource version counter and one bounded history of events.
 
-`journal` is called with each event before it takes effect; if it raises, nothing changes. `committed` is called after
-it.
+The callback `journal` is called with each event before the event takes effect. If `journal` raises an exception, the
+store is left unchanged. The callback `committed` is called after the event has taken effect.
 """
 
 from collections.abc import Callable, Iterable
@@ -17,9 +17,13 @@ _NAME_ATTEMPTS = 8
 
 
 class Store:
-    """The store. Not thread-safe. Dicts passed to it must not be changed afterwards.
+    """A versioned in-memory store of API objects. Not thread-safe.
 
-    `now` returns epoch seconds, `new_uid` a new uid, and `new_suffix` the end of a generated name.
+    Dicts passed to the store must not be changed afterwards.
+
+    :param now: a function that returns the time in seconds since the epoch
+    :param new_uid: a function that returns a new uid
+    :param new_suffix: a function that returns the suffix to append to a generateName
     """
 
     def __init__(
@@ -44,7 +48,7 @@ class Store:
         self.version = version
         """The version of the last write."""
         self.compacted = version
-        """Watches and lists at older versions raise `ExpiredError`."""
+        """The version up to which the history was compacted. Older watches and lists raise `ExpiredError`."""
 
     # Resources
 
@@ -75,7 +79,11 @@ class Store:
     # Reads
 
     def get(self, resource: ResourceType, key: ObjectKey, *, resource_version: str | None = None) -> Stored:
-        """Return the latest state. Raises `NotFoundError`, or a 504 error if `resource_version` is too new."""
+        """Return the latest state of an object.
+
+        Raises `NotFoundError` if the object does not exist, and a 504 error if the store has not yet reached
+        `resource_version`.
+        """
         self._check_reached(failures.parse_version(resource_version))
         found = self.find(resource, key)
         if found is None:
@@ -83,7 +91,7 @@ class Store:
         return found
 
     def find(self, resource: ResourceType, key: ObjectKey) -> Stored | None:
-        """Like `get`, but returns None if the object does not exist."""
+        """Return the latest state of an object, or None if the object does not exist."""
         return self._table(resource).get(key)
 
     def list(
@@ -100,9 +108,11 @@ class Store:
     ) -> Listing:
         """Return one page of the objects at one version, sorted by namespace and name.
 
-        Raises `BadRequestError` (selectors, tokens), `InvalidError` (options that cannot be combined), `ExpiredError`
-        (compacted; for an expired token, with a new token for the rest), and a 504 error if the version has not been
-        reached.
+        :raises BadRequestError: a selector or the continue token is invalid
+        :raises InvalidError: the options cannot be combined
+        :raises ExpiredError: the version was compacted. If the continue token has expired, the error carries a new
+            token for the rest of the list
+        :raises ServerTimeoutError: the store has not yet reached the version (status 504)
         """
         table = self._table(resource)
         selection = Selection.parse(resource, namespace, label_selector, field_selector)
@@ -128,11 +138,12 @@ class Store:
         send_initial_events: bool | None = None,
         allow_bookmarks: bool = False,
     ) -> Watch:
-        """Return a watch from `resource_version`; without one (or with "0") it starts with the current objects as ADDED
-        events.
+        """Return a watch that starts after `resource_version`.
 
-        If the version was compacted, the first `Watch.poll` raises the error, because the API server has already sent
-        its 200 response by then.
+        Without a resource version, or with "0", the watch starts with an ADDED event for each current object.
+
+        If the version was compacted, the error is raised by the first `Watch.poll` and not by this method. A real API
+        server also reports that error only after it has sent its 200 response.
         """
         table = self._table(resource)
         selection = Selection.parse(resource, namespace, label_selector, field_selector)
@@ -162,7 +173,10 @@ class Store:
     # Writes
 
     def create(self, resource: ResourceType, obj: Json, *, namespace: str = "", dry_run: bool = False) -> Stored:
-        """Create an object with its name or a generated one. Raises `AlreadyExistsError` and the errors of hooks."""
+        """Create an object, generating a name if it has none.
+
+        Raises `AlreadyExistsError` if the name is taken. Errors raised by the hooks are passed on.
+        """
         table = self._table(resource)
         draft = metadata.for_create(resource, obj, namespace)
         for _ in range(_NAME_ATTEMPTS):
@@ -181,7 +195,7 @@ class Store:
         return self._commit("ADDED", table, resource.key(namespace, name), new, None, dry_run)
 
     def store_draft(self, resource: ResourceType, draft: Stored) -> Stored:
-        """Create the object that a dry run of `create` returned, as it is. Raises `AlreadyExistsError`."""
+        """Store the result of a dry run of `create` unchanged. Raises `AlreadyExistsError` if the name is taken."""
         table = self._table(resource)
         if table.get(draft.key) is not None:
             raise failures.already_exists(resource, draft.key.name)
@@ -198,9 +212,13 @@ class Store:
     ) -> Stored:
         """Replace an object, or the part that a subresource (status, finalize, binding) updates.
 
-        If the object is being deleted and the update removes its last finalizer, it is removed. An update that
-        changes nothing returns the stored version. Raises `NotFoundError`, `ConflictError` (resourceVersion or uid),
-        `BadRequestError` (name, namespace), `InvalidError` and the errors of hooks.
+        If the object is being deleted and the update removes its last finalizer, the object is removed. An update that
+        changes nothing returns the stored version. Errors raised by the hooks are passed on.
+
+        :raises NotFoundError: the object does not exist
+        :raises ConflictError: the resourceVersion or uid does not match the stored object
+        :raises BadRequestError: the name or namespace does not match `key`
+        :raises InvalidError: the update is invalid
         """
         table = self._table(resource)
         old = self.get(resource, key)
@@ -218,7 +236,10 @@ class Store:
     def delete(
         self, resource: ResourceType, key: ObjectKey, options: DeleteOptions | None = None, *, dry_run: bool = False
     ) -> Deletion:
-        """Delete an object, or mark it for deletion. Raises `NotFoundError` and `ConflictError` (preconditions)."""
+        """Delete an object, or mark it for deletion.
+
+        Raises `NotFoundError` if the object does not exist, and `ConflictError` if a precondition does not hold.
+        """
         table = self._table(resource)
         options = options or DeleteOptions()
         old = self.get(resource, key)
@@ -302,7 +323,7 @@ class Store:
             raise failures.too_large(version, self.version)
 
     def _snapshot(self, asked: int | None, *, exact: bool) -> int:
-        """Return the version that a list returns: `asked` if it must match exactly, else the latest."""
+        """Return the resource version at which to list: `asked` if an exact match is required, else the latest."""
         self._check_reached(asked)
         if not asked or not exact:
             return self.version

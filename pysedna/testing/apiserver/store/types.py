@@ -1,6 +1,6 @@
 """The types of the store's arguments and results: resource types, stored objects, events and delete options.
 
-All are immutable. The dicts in them are shared between versions, watches and callers and must not be changed.
+All these types are immutable. Their dicts are shared between versions, watches and callers, and must not be changed.
 """
 
 from collections.abc import Callable
@@ -28,29 +28,42 @@ class ResourceType:
     plural: str
     namespaced: bool = True
     subresources: frozenset[str] = frozenset()
-    """If "status" is included, the main endpoint ignores changes to `status`, and the subresource all other changes."""
+    """The names of the subresources.
+
+    If "status" is included, the main endpoint ignores changes to `status`, and the status subresource ignores all other
+    changes.
+    """
     generation: bool = False
-    """Whether the server sets `metadata.generation`: 1 at creation, plus 1 per change outside metadata and status."""
+    """Whether the server maintains `metadata.generation`.
+
+    The generation starts at 1, and increases by 1 with each change outside metadata and status.
+    """
     generation_metadata: str | None = None
     """A field of the metadata whose changes also increase the generation (the annotations of Deployments)."""
     status_metadata: bool = False
     """Whether the status subresource also updates metadata, as for most built-in kinds."""
     status_keeps: tuple[str, ...] = ()
-    """Metadata that it does not update."""
+    """The metadata fields that the status subresource does not update, even if `status_metadata` is set."""
     status_at_creation: bool = False
-    """Whether an object may be created with a status (nodes); otherwise only the subresource sets it."""
+    """Whether an object may be created with a status, as nodes may. If not, only the status subresource can set it."""
     graceful: bool = False
-    """Whether a delete first marks the object, and another delete with grace period 0 removes it (pods)."""
+    """Whether the kind has graceful deletion, as pods do.
+
+    The first delete only marks the object for deletion, and another delete with a grace period of 0 removes it.
+    """
     unconditional_update: bool = True
-    """Whether an update may omit the resourceVersion; the API server rejects that for custom resources."""
+    """Whether an update may omit the resourceVersion. The API server requires it for custom resources."""
     fields: tuple[str, ...] = ()
     """Fields that field selectors support, in addition to metadata.name and metadata.namespace."""
     schema: Callable[[], Schema] | None = field(default=None, compare=False, repr=False)
-    """Returns how managers share the fields of a custom resource; see `builtin.schemas.lazy_schema`."""
+    """For a custom resource, a function that returns its server-side apply schema (`builtin.schemas.lazy_schema`)."""
 
     api_version: str = field(init=False, compare=False, repr=False)
     qualified: str = field(init=False, compare=False, repr=False)
-    """The resource with its group (`deployments.apps`, `pods`), as in messages; identifies it in the store."""
+    """The plural with its group, such as `deployments.apps` or `pods`.
+
+    This name identifies the resource in the store and in error messages.
+    """
 
     def __post_init__(self) -> None:
         group, version = self.group, self.version
@@ -67,13 +80,18 @@ class Hooks:
     """Functions that extend a resource type. Returned objects may share parts with the arguments."""
 
     prepare: Callable[[Json, Json | None, str | None], Json] | None = None
-    """(new, old or None, subresource or None) -> new with defaults. Raises `ApiError`. Runs before the generation
-    is set.
+    """Validates a new or updated object, and returns it with its defaults. Raises `ApiError` to reject the write.
+
+    The arguments are the new object, the old object or None, and the subresource or None. On an update, the hook runs
+    before the generation is increased.
     """
     deleting: Callable[[Json], Json] | None = None
-    """Called with an object that is being marked for deletion (a namespace becomes Terminating)."""
+    """Adjusts an object that is being marked for deletion. For example, a namespace's phase becomes Terminating."""
     pending: Callable[[Json], bool] | None = None
-    """Whether anything except `metadata.finalizers` delays the removal of an object (the spec of a namespace)."""
+    """Returns whether anything besides `metadata.finalizers` delays an object's removal.
+
+    For example, a namespace also waits for its `spec.finalizers`.
+    """
 
 
 class Stored:
@@ -104,7 +122,7 @@ class Stored:
 
 
 class Event:
-    """One write to one object. A DELETED event has the last state, with the version of the delete."""
+    """One write to one object. A DELETED event holds the object's last state, with the version of the deletion."""
 
     __slots__ = ("previous", "resource", "stored", "type", "version")
 
@@ -121,8 +139,9 @@ class Event:
 
 @dataclass(frozen=True, slots=True)
 class DeleteOptions:
-    """Options of a delete. `propagation` is Background, Foreground, Orphan or None (the default). `grace_period` is
-    in seconds.
+    """The options of a delete.
+
+    `propagation` is Background, Foreground, Orphan or None (the default). `grace_period` is in seconds.
     """
 
     propagation: str | None = None
@@ -133,7 +152,7 @@ class DeleteOptions:
 
 @dataclass(frozen=True, slots=True)
 class Deletion:
-    """The result of a delete: the last state of the object, and whether it was removed or only marked."""
+    """The result of a delete: the last state of the object, and whether it was removed or only marked for deletion."""
 
     stored: Stored
     gone: bool

@@ -1,7 +1,8 @@
 """`Watch`: returns the events after a version from the store's history when it is polled.
 
-It buffers no events and remembers only its version, so an inactive reader costs nothing. If its version has been
-compacted, `poll` raises `ExpiredError`, like an ERROR event of the API server.
+A watch buffers no events and remembers only the version that it has reached, so an inactive reader uses no extra
+memory. If that version has been compacted, `poll` raises `ExpiredError`, which corresponds to the API server's ERROR
+event.
 """
 
 from collections.abc import Callable
@@ -43,17 +44,17 @@ class Watch:
         self._end_bookmark = end_bookmark
         self._begun = False
         self.version = version
-        """The version up to which events were returned."""
+        """The resource version up to which this watch has returned events."""
 
     def poll(self, limit: int | None = None) -> list[WatchItem]:
-        """Return the new events since the last poll, oldest first, about `limit` at most.
+        """Return the new events since the last poll, oldest first. `limit` is an approximate maximum for their number.
 
         Raises `ExpiredError` if the events after `version` are no longer in the history.
         """
         if self._initial or self._end_bookmark:
             return self._poll_initial(limit)
         current, compacted = self._bounds()
-        # An active watch expires only if events of its own resource were removed.
+        # Once a watch has begun, it expires only if compaction removed events of its own resource that it has not seen.
         if self.version < (self._table.forgotten if self._begun else compacted):
             raise too_old(self.version, compacted)
         self._begun = True
@@ -83,8 +84,9 @@ class Watch:
         return WatchItem("BOOKMARK", Stored(resource.key("", ""), obj, self.version))
 
     def _filter(self, event: Event) -> WatchItem | None:
-        """Return the event as this watch sees it: an object that starts to match is ADDED, one that no longer matches
-        DELETED.
+        """Return the event as this watch sees it, or None if the watch does not select the object.
+
+        An object that starts to match the selectors is reported as ADDED, and an object that stops matching as DELETED.
         """
         selection = self._selection
         if selection.namespace and event.stored.key.namespace != selection.namespace:

@@ -1,7 +1,8 @@
 """The controllers of the embedded cluster: garbage collection, namespaces, workloads and simulated nodes.
 
-They are built on `informers`, `workqueue` and `pysedna.controller`, and talk to the API server over HTTP. Only the two
-that deal with all kinds read an index of its store, `object_graph`. The simulated nodes work with any API server.
+The controllers are built on `informers`, `workqueue` and `pysedna.controller`, and talk to the API server over HTTP.
+The garbage collector and the namespace controller deal with all kinds, so they also read `object_graph`, an index of
+the embedded server's store. The simulated nodes work with any API server.
 """
 
 from __future__ import annotations
@@ -27,8 +28,8 @@ __all__ = ["NodeOptions", "setup_controllers", "setup_nodes"]
 def setup_controllers(manager: Manager, graph: ObjectGraph) -> None:
     """Add the controllers that stand in for kube-controller-manager.
 
-    :param manager: runs them; its client must lead to the embedded API server.
-    :param graph: the index of that server's objects.
+    :param manager: the manager that runs the controllers. Its client must be connected to the embedded API server.
+    :param graph: the index of the embedded API server's objects.
     """
     manager.add(GarbageCollector(manager.client, graph))
     setup_namespaces(manager, graph)
@@ -44,12 +45,12 @@ def setup_nodes(
 ) -> None:
     """Add nodes and their scheduler to a cluster, embedded or real.
 
-    The Node objects are created when the manager starts and deleted when it stops, unless they existed before. Pods
-    without a node are distributed over the nodes that they fit on.
+    The Node objects are created when the manager starts. They are deleted when the manager stops, unless they existed
+    before the start. Pods without a node are distributed over the nodes that they fit on.
 
-    :param manager: runs them.
+    :param manager: the manager that runs the nodes and the scheduler.
     :param nodes: the names of the simulated nodes.
-    :param options: how these run their pods, and how often all nodes send a heartbeat.
+    :param options: how the simulated nodes run their pods, and how often all nodes send a heartbeat.
     :param process_nodes: the nodes that run pods as processes, if any.
     """
     options = options or NodeOptions()

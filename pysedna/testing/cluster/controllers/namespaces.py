@@ -1,4 +1,4 @@
-"""The namespace controller, which empties deleted namespaces, and the one that creates default ServiceAccounts."""
+"""Two controllers for namespaces: one empties deleted namespaces, and the other creates default ServiceAccounts."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _PAUSE, _LONGEST_PAUSE = 0.1, 5.0
 
 
 def setup_namespaces(manager: Manager, graph: ObjectGraph) -> None:
-    """Add both controllers to a manager."""
+    """Add the namespace controller and the ServiceAccount controller to a manager."""
     namespaces = manager.informers.informer(NAMESPACE).lister
     manager.controller("namespaces", NAMESPACE, Namespaces(namespaces, graph), workers=2)
     accounts = manager.informers.informer(SERVICE_ACCOUNT).lister
@@ -46,7 +46,7 @@ class Namespaces:
         self._graph = graph
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
-        """Delete what can be deleted now in one namespace."""
+        """Delete the content of a terminating namespace, and finalize the namespace once it is empty."""
         namespace = self._namespaces.get(key)
         if namespace is None:
             return None
@@ -55,18 +55,19 @@ class Namespaces:
             return None
         if self._delete_content(key.name, context):
             return self._finalize(namespace, context)
-        # A finalizer may hold an object for long: wait a fifth of the time that the deletion has taken so far.
+        # A finalizer may keep an object alive for a long time. Back off by waiting for a fifth of the time that the
+        # deletion has taken so far.
         waited = time.time() - unix_time(namespace.deletion_timestamp, 0.0)
         return Result(requeue_after=min(max(_PAUSE, waited / 5), _LONGEST_PAUSE))
 
     def _delete_content(self, namespace: str, context: Context) -> bool:
-        """Delete the pods and, once they are gone, everything else. True if there was nothing left."""
+        """Delete the pods, or all other objects if no pods are left. Return whether the namespace was already empty."""
         objects = self._graph.in_namespace(namespace)
         pods = [obj for obj in objects if (obj.api_version, obj.kind) == POD]
         for obj in pods or objects:
             if obj.deletion_timestamp is None:
                 resource = context.client.resource(obj.api_version, obj.kind)
-                with suppress(ConflictError, KindNotFoundError, NotFoundError):  # the next reconcile looks again
+                with suppress(ConflictError, KindNotFoundError, NotFoundError):  # the next reconcile checks again
                     resource.delete(obj.key, uid=obj.uid, propagation="Background")
         return not objects
 
@@ -83,7 +84,7 @@ class Namespaces:
 
 
 class ServiceAccounts:
-    """Creates the ServiceAccount `default`, which pods use unless they name another one."""
+    """Creates the ServiceAccount `default` in each namespace. Pods use it unless they specify another account."""
 
     def __init__(self, namespaces: Lister, accounts: Lister) -> None:
         self._namespaces = namespaces

@@ -1,8 +1,8 @@
-"""Runs Deployments, StatefulSets, DaemonSets, Jobs and claims in the embedded cluster.
+"""Runs Deployments, StatefulSets, DaemonSets, Jobs and PersistentVolumeClaims in the embedded cluster.
 
-`pysedna.testing.apiserver.workloads` decides. This controller gives it the few objects that concern one workload, from
-indexes of the caches, and sends its requests. A `Controller` waits until its caches show its own writes before it
-reconciles a key again, so a slow cache does not lead to duplicate pods.
+The logic is in `pysedna.testing.apiserver.workloads`. This controller looks up the objects that belong to one workload
+in the cache indexes, passes them to that module, and sends the requests that the module returns. A `Controller` waits
+until its caches show its own writes before it reconciles a key again, so a slow cache does not lead to duplicate pods.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _DELAY_PER_REPLICA = 0.001  # seconds
 
 
 def setup_workloads(manager: Manager) -> None:
-    """Add the controller to a manager, with one queue per kind."""
+    """Add the workload controller to a manager, with one work queue per kind."""
     reconciler = Workloads(manager)
     daemon_sets = manager.informers.informer(_DAEMON_SET).lister
     nodes = Watch(NODE, lambda _: [each.key for each in daemon_sets.list()], predicates=[placement_changed])
@@ -63,7 +63,7 @@ class Workloads:
         self._recorder = manager.recorder("workload-controller")
 
     def reconcile(self, kind: GroupVersionKind, key: ObjectKey, context: Context) -> None:
-        """Do the next step for one workload. The events of this step trigger the next one."""
+        """Send the next requests for one workload. The resulting watch events trigger the next reconcile."""
         cached = self._listers[kind].get(key)
         if cached is None or cached.deletion_timestamp is not None:
             return
@@ -75,7 +75,8 @@ class Workloads:
             try:
                 workloads.send(context.client, move)
             except (AlreadyExistsError, ConflictError, NotFoundError) as error:
-                # Either the cache is behind, or another object has the name. An event follows when that changes.
+                # Either the cache is stale, or another object has the same name. In both cases, a watch event will
+                # trigger another reconcile when the situation changes.
                 context.log.debug("%s %s waits for an event: %s", kind.kind, key, error)
                 return
             except ApiError as error:
@@ -86,12 +87,18 @@ class Workloads:
                 raise
 
     def event_delay(self, kind: GroupVersionKind, key: ObjectKey, _: Event) -> float:
-        """Each step reads all pods of a workload, so a large one collects events for longer before the next step."""
+        """Return the number of seconds to collect events before reconciling a workload.
+
+        Each reconcile reads all pods of the workload, so the delay grows with the number of replicas.
+        """
         cached = self._listers[kind].get(key)
         return 0.0 if cached is None else _DELAY_PER_REPLICA * int((cached.get("status") or {}).get("replicas", 0))
 
     def _related(self, obj: Object) -> Iterator[Object]:
-        """Yield the pods and claims of a workload. A StatefulSet goes by their names, since it adopts orphans."""
+        """Yield the pods and claims of a workload.
+
+        For a StatefulSet, they are found by name instead of by owner reference, because a StatefulSet adopts orphans.
+        """
         if obj.kind != "StatefulSet":
             yield from self._pods.by_index(_BY_CONTROLLER, obj.uid)
             return
@@ -109,13 +116,16 @@ def _controller_uid(pod: Object) -> list[str]:
 
 
 def _stem(obj: Object) -> list[str]:
-    """Index function: the key of a pod or claim without its ordinal, if it has one."""
+    """Index a pod or claim by its key without the trailing ordinal. Objects without an ordinal are not indexed."""
     stem, _, ordinal = obj.name.rpartition("-")
     return [f"{obj.namespace}/{stem}"] if ordinal.isdigit() else []
 
 
 def _possible_stateful_sets(obj: Object) -> list[ObjectKey]:
-    """Return the StatefulSets that a name may stand for: a pod is named SET-ORDINAL, a claim TEMPLATE-SET-ORDINAL."""
+    """Return the keys of the StatefulSets that a pod or claim could belong to, judging by its name.
+
+    A pod is named SET-ORDINAL, and a claim is named TEMPLATE-SET-ORDINAL.
+    """
     *words, ordinal = obj.name.split("-")
     return [ObjectKey(obj.namespace, "-".join(words[start:])) for start in range(len(words)) if ordinal.isdigit()]
 

@@ -1,4 +1,4 @@
-"""The discovery documents: groups, versions and resources, and the OpenAPI of each version."""
+"""The discovery documents, which list the API groups, versions and resources, and each version's OpenAPI schema."""
 
 from collections.abc import Iterable
 
@@ -22,7 +22,7 @@ _READ_WRITE = ["get", "patch", "update"]
 
 
 def document(kinds: Kinds, path: str, address: str) -> Json | None:
-    """The document at a discovery path, or None for any other path."""
+    """Return the discovery document for a URL path, or None if the path is not a discovery path."""
     parts = path.strip("/").split("/")
     groups = kinds.groups()
     match parts:
@@ -101,7 +101,7 @@ def _resources(kinds: Kinds, group: str, version: str) -> Json:
 
 
 def _subresources(kind: Kind) -> Iterable[tuple[str, Json, list[str]]]:
-    """The name, the kind of the bodies and the verbs of each subresource."""
+    """Yield the name, the kind of the request and response bodies, and the verbs of each subresource."""
     for name in kind.subresources:
         response = {"kind": kind.resource.kind}
         if name == "scale":

@@ -14,7 +14,7 @@ _WATCH_SECONDS = 1800.0
 
 
 class Handlers:
-    """Handles the requests for resources of one backend. `bookmark_interval` and `stall` are seconds."""
+    """Handles the resource requests for one backend. `bookmark_interval` and `stall` are in seconds."""
 
     def __init__(
         self,
@@ -58,7 +58,7 @@ class Handlers:
             except ApiError as error:
                 if error.status != 504:
                     raise
-                watch = error  # a resource version from the future: reported as an event of the watch
+                watch = error  # the requested resource version is too new; report this as an event in the watch stream
             return await stream(
                 request,
                 watch,

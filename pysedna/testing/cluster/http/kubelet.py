@@ -20,7 +20,7 @@ from pysedna.testing.cluster.http.pod_access import PodAccess
 
 _SUBRESOURCES = {"containerLogs": "log", "exec": "exec"}
 _STREAMS = {"input": "stdin", "output": "stdout", "error": "stderr", "tty": "tty"}
-"""The kubelet's names of the options of `exec`, and those of the API server."""
+"""Maps the kubelet's names for the `exec` options to the names that the API server uses."""
 _GRACE_SECONDS = 0.5
 _LIMITS = Limits(connections=256, buffered_bytes=16 << 20)
 _PATH = re.compile(r"/(?P<action>[^/]+)/(?P<namespace>[^/]+)/(?P<pod>[^/]+)/(?P<container>[^/]+)")
@@ -30,10 +30,10 @@ _PATH = re.compile(r"/(?P<action>[^/]+)/(?P<namespace>[^/]+)/(?P<pod>[^/]+)/(?P<
 def serve_kubelet_api(
     addresses: Mapping[str, str], access: PodAccess, client: Client, certificate: Path, key: Path
 ) -> Iterator[Mapping[str, int]]:
-    """Serve the API on a thread per node within the block, which gets the port of each node.
+    """Serve the kubelet API inside the block, with one thread per node. Yield the port of each node by node name.
 
     :param addresses: the address to listen on, by node name.
-    :param certificate: self-signed. Clients must present it too.
+    :param certificate: a self-signed server certificate. Clients must present the same certificate.
     :raises StartError: if an address is not available.
     """
     tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=certificate)
@@ -63,7 +63,8 @@ async def _handle(access: PodAccess, pods: Resource, request: web.BaseRequest, b
     url = request.rel_url.update_query(container=path["container"], **streams)
 
     def read() -> Json:
-        # Not from a cache, which may be behind a client that has just seen the container start.
+        # Read the pod from the API server. The client may have just seen the container start, and a cache might not
+        # show that yet.
         return pods.get(ObjectKey(path["namespace"], path["pod"])).to_dict()
 
     try:

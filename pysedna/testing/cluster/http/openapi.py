@@ -1,6 +1,6 @@
 """The OpenAPI documents, which contain the fields of the served kinds and their types, but no descriptions.
 
-`kubectl explain` shows them. The paths tell kubectl that the server supports `fieldValidation`.
+`kubectl explain` shows the schemas. The `paths` section tells kubectl that the server supports `fieldValidation`.
 """
 
 from collections.abc import Iterable
@@ -30,7 +30,10 @@ _WITHOUT_FIELDS: dict[str, Json] = {
 
 
 def v2(accept: str) -> tuple[bytes, str]:
-    """An empty document and its content type. kubectl requests it, as protobuf, before it reports an unknown kind."""
+    """Return an empty OpenAPI v2 document and its content type.
+
+    kubectl requests this document, as protobuf, before it reports an unknown kind.
+    """
     if "proto-openapi.spec.v2" in accept:
         content = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
         return b"\x0a\x032.0", content  # field 1, swagger: "2.0"
@@ -41,7 +44,10 @@ def v2(accept: str) -> tuple[bytes, str]:
 
 
 def v3(kinds: Iterable[Kind], prefix: str, version: str) -> Json:
-    """The document of the kinds below one prefix, such as `apis/apps/v1`. `version` is that of Kubernetes."""
+    """Return the OpenAPI v3 document for the kinds below one URL prefix, such as `apis/apps/v1`.
+
+    :param version: the Kubernetes version to report.
+    """
     parameters = [
         {"name": name, "in": "query", "schema": {"type": "string", "uniqueItems": True}}
         for name in ("dryRun", "fieldManager", "fieldValidation")
@@ -67,7 +73,7 @@ def v3(kinds: Iterable[Kind], prefix: str, version: str) -> Json:
 
 
 def _custom(schema: Json, schemas: Json) -> Json:
-    """The schema of a custom resource with the fields that all objects have."""
+    """Return the schema of a custom resource, with apiVersion, kind and metadata added."""
     common = {"apiVersion": {"type": "string"}, "kind": {"type": "string"}, "metadata": _schema(_METADATA, schemas)}
     return {**schema, "properties": {**(schema.get("properties") or {}), **common}}
 
@@ -76,7 +82,7 @@ def _add_type(type: str, schemas: Json) -> Json:
     """Return the schema of a type, after adding it to `schemas` together with the types of its fields."""
     if type not in schemas:
         schema: Json = {"type": "object"}
-        schemas[type] = schema  # a type may contain itself
+        schemas[type] = schema  # register the type before visiting its fields, because a type may contain itself
         declared = fields(type)
         if declared is None:
             schema = schemas[type] = _WITHOUT_FIELDS.get(type, {})

@@ -1,7 +1,8 @@
-"""Who is at the other end of a connection: the only access control of a cluster that runs processes.
+"""Identifies the user at the other end of a connection. A cluster with process nodes has no other access control.
 
-A pod can do whatever the user of the cluster can, so other users of this machine must not reach the API. Tokens do not
-help, because kubectl does not send them over HTTP. But the kernel knows who owns a socket.
+A pod can do anything that the user who runs the cluster can do, so other users of this machine must not reach the API.
+Bearer tokens are not an option, because kubectl does not send them over plain HTTP. Instead, we ask the kernel which
+user owns the client's socket.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from informers import ForbiddenError
 
 
 class PeerCheck:
-    """Accepts requests of processes of our own user and of root. It looks once per connection."""
+    """Accepts only requests from processes of the current user or root. Each connection is checked once."""
 
     def __init__(self) -> None:
         self._accepted: WeakSet[object] = WeakSet()
@@ -37,17 +38,20 @@ class PeerCheck:
 
 
 def owner(table: str, local: str, remote: str) -> int | None:
-    """The user ID of an open socket in the text of /proc/net/tcp or tcp6. None if it is not there."""
+    """Return the user ID that owns an open socket, or None if the socket is not listed in `table`.
+
+    :param table: the content of /proc/net/tcp or /proc/net/tcp6.
+    """
     for line in table.splitlines():
         fields = line.split()
-        # The kernel reports user 0 for closed sockets. Their inode is 0 too.
+        # The kernel reports user 0 (root) for closed sockets. Recognize and skip these sockets by their inode of 0.
         if fields[1:3] == [local, remote] and fields[9] != "0":
             return int(fields[7])
     return None
 
 
 def encode_address(address: tuple[str, int]) -> str:
-    """An address as the kernel writes it in /proc/net/tcp: words of four bytes, each in the order of this machine."""
+    """Format an address as in /proc/net/tcp: as four-byte words in host byte order, assumed to be little-endian."""
     packed = socket.inet_pton(socket.AF_INET6 if ":" in address[0] else socket.AF_INET, address[0])
     words = (packed[start : start + 4] for start in range(0, len(packed), 4))
     return "".join(word[::-1].hex() for word in words).upper() + f":{address[1]:04X}"

@@ -1,4 +1,4 @@
-"""The subresources of pods that need a process: `log` and `exec`."""
+"""Serves the pod subresources `log` and `exec`, which need a real process behind the pod."""
 
 from __future__ import annotations
 
@@ -17,17 +17,20 @@ from pysedna.testing.cluster.processes.layout import Layout
 
 @dataclass(frozen=True, slots=True)
 class PodAccess:
-    """Reads the logs of the pods on these nodes, and runs commands in their containers."""
+    """Reads the logs of the pods on the given process nodes, and runs commands in their containers."""
 
     layout: Layout
     nodes: Collection[str]
 
     def serves(self, pod: Json, subresource: str | None) -> bool:
-        """Whether this pod has the subresource."""
+        """Return whether the subresource is `log` or `exec` and the pod is bound to one of the process nodes."""
         return subresource in ("exec", "log") and pod["spec"].get("nodeName") in self.nodes
 
     async def handle(self, request: web.BaseRequest, subresource: str, read: Callable[[], Json]) -> web.StreamResponse:
-        """Handle a request. `read` returns the pod as it is now, or raises NotFoundError. Raises ApiError."""
+        """Handle a `log` or `exec` request. Raises ApiError.
+
+        :param read: returns the current version of the pod, or raises NotFoundError.
+        """
         pod = read()
         name = select_container(pod, request.query.get("container", ""))
         paths = self.layout.pod(pod["metadata"]["uid"])
@@ -45,7 +48,7 @@ class PodAccess:
 
 
 def container_status(pod: Json, name: str) -> dict[str, Any]:
-    """The status of a container, also before the node has written one."""
+    """Return the status of a container, or a ContainerCreating status if the node has not reported one yet."""
     status = pod.get("status") or {}
     found = [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]
     new = {"restartCount": 0, "state": {"waiting": {"reason": "ContainerCreating"}}}
@@ -68,7 +71,7 @@ def _no_log(pod: Json, name: str, status: Json, *, previous: bool) -> BadRequest
 
 
 def answer_without_process(pod: Json, subresource: str, container: str) -> web.Response:
-    """Answer for a pod that is simulated or not scheduled: its log is empty, and it runs no command."""
+    """Respond for a pod that is simulated or not scheduled: return an empty log, or reject an `exec` request."""
     select_container(pod, container)
     if subresource == "log":
         return web.Response(text="")

@@ -1,6 +1,7 @@
 """Runs a command in a container, over the WebSocket protocol of `kubectl exec` and `kubectl cp`.
 
-Each message begins with the number of a channel. Version 5 of the protocol can close one, for the end of the input.
+Each message begins with the number of a channel. In version 5 of the protocol, the client can close a channel to signal
+the end of standard input.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ Write = Callable[[bytes], Coroutine[Any, Any, None]]
 
 
 async def execute(request: web.BaseRequest, launch: Path) -> web.StreamResponse:
-    """Run the command of a request next to the container that `launch` describes."""
+    """Run the requested command in the environment of the container that the file `launch` describes."""
     command = request.query.getall("command", [])
     if not command:
         raise BadRequestError("you must specify at least 1 command for the container")
@@ -49,7 +50,7 @@ async def execute(request: web.BaseRequest, launch: Path) -> web.StreamResponse:
 
 
 def exit_status(code: int) -> dict[str, Any]:
-    """The Status that tells the client how the command has ended."""
+    """Return the Status object that reports the command's exit code to the client."""
     if code == 0:
         return {"metadata": {}, "status": "Success"}
     return {
@@ -64,7 +65,8 @@ def exit_status(code: int) -> dict[str, Any]:
 async def _run_with_pipes(
     socket: web.WebSocketResponse, shim: list[str], command: list[str], query: Mapping[str, str]
 ) -> int:
-    # Not asyncio's own pipes, which cannot be closed and stay open if a client leaves output unread.
+    # Create the output pipes ourselves. We could not close the pipes that asyncio creates, and they would stay open if
+    # a client left output unread.
     pipes = {channel: os.pipe() for channel, name in ((_STDOUT, "stdout"), (_STDERR, "stderr")) if is_set(query, name)}
     stdout, stderr = (pipes[channel][1] if channel in pipes else DEVNULL for channel in (_STDOUT, _STDERR))
     process = await asyncio.create_subprocess_exec(*shim, "-", *command, stdin=PIPE, stdout=stdout, stderr=stderr)
@@ -84,7 +86,7 @@ async def _run_with_pipes(
 
 
 async def _run_in_terminal(socket: web.WebSocketResponse, shim: list[str], command: list[str]) -> int:
-    import fcntl  # here, because Windows lacks these modules
+    import fcntl  # imported here because Windows does not have fcntl and termios
     import termios
 
     near, far = os.openpty()
@@ -115,7 +117,7 @@ async def _serve(
     close: Callable[[], None] = lambda: None,
     resize: Callable[[bytes], None] = lambda data: None,
 ) -> int:
-    """Pass input and output on until the command exits, or end it when the client disconnects."""
+    """Forward input and output until the command exits. Terminate the command if the client disconnects."""
 
     async def receive() -> None:
         async for message in messages(socket):
@@ -141,13 +143,14 @@ async def _serve(
         receiving.cancel()
         if process.returncode is None:
             process.terminate()
-        while process.returncode is None:  # a server that stops must not close its loop before that
+        # Wait even if this task is cancelled: a stopping server must not close its event loop before the process exits.
+        while process.returncode is None:
             with suppress(asyncio.CancelledError):
                 await process.wait()
 
 
 async def _send(socket: web.WebSocketResponse, channel: int, descriptor: int) -> None:
-    """Send what can be read from a file descriptor, and close it."""
+    """Send everything that can be read from a file descriptor to a channel, and then close the descriptor."""
     loop, output, file = asyncio.get_running_loop(), asyncio.StreamReader(), os.fdopen(descriptor, "rb", 0)
     reading, _ = await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(output), file)
     with closing(reading), suppress(OSError):  # the client has disconnected, or the terminal was closed

@@ -19,7 +19,10 @@ _POLL_SECONDS = 0.1
 
 @dataclass(frozen=True, slots=True)
 class LogOptions:
-    """What a client wants to read. `since`: seconds since 1970. `tail`, `limit`: the most lines and bytes."""
+    """The options of a log request.
+
+    `since` is a Unix time in seconds. `tail` is the maximum number of lines, and `limit` the maximum number of bytes.
+    """
 
     previous: bool = False
     follow: bool = False
@@ -42,7 +45,7 @@ class LogOptions:
         return cls(previous, follow, timestamps, since, tail, limit)
 
     def select_lines(self, lines: Sequence[bytes]) -> bytes:
-        """The text to send for these lines of a log file."""
+        """Return the text to send for some lines of a log file, applying the `since` and `timestamps` options."""
         if self.since:
             lines = [line for line in lines if _time(line) >= self.since]
         return b"".join(lines if self.timestamps else [line.partition(b" ")[2] for line in lines])
@@ -51,7 +54,7 @@ class LogOptions:
 async def stream_log(
     request: web.BaseRequest, path: Path, options: LogOptions, has_ended: Callable[[], bool]
 ) -> web.StreamResponse:
-    """Send a log, and with `follow` what is added to it until the container has ended or was deleted."""
+    """Send a container's log. With `follow`, keep sending new lines until the container ends or its pod is deleted."""
     response = web.StreamResponse(headers={"Content-Type": "text/plain"})
     await response.prepare(request)
     left = options.limit
@@ -66,7 +69,8 @@ async def stream_log(
             left = None if left is None else left - len(text)
             if not options.follow or left == 0:
                 break
-            over = _is_over(has_ended)  # before reading: nothing is written after the end
+            # Check for the end before reading, so that the read includes everything that an ended container wrote.
+            over = _is_over(has_ended)
             lines = tail.read()
             if over and not lines:
                 break
@@ -79,7 +83,7 @@ async def stream_log(
 
 
 class LogReader:
-    """Reads the complete lines of a log file, and goes on with the next file when the log is rotated."""
+    """Reads the complete lines of a log file, and continues with the new file when the log is rotated."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -90,7 +94,7 @@ class LogReader:
         """Return the lines that were added since the last call."""
         data = self._file.read()
         if not data and self._is_rotated():
-            data = self._file.read()  # what was written before the rotation, but after the first look
+            data = self._file.read()  # the old file may have grown between the read above and the rotation
             self.close()
             self._file = open(self._path, "rb")  # noqa: SIM115
             data += self._file.read()
@@ -116,7 +120,7 @@ def _is_over(has_ended: Callable[[], bool]) -> bool:
 
 
 def _time(line: bytes) -> float:
-    """When a line was written, to the microsecond: its time has nine decimals, of which Python reads six."""
+    """Return the Unix time at which a line was written. The timestamp is cut from nine decimals to Python's six."""
     return datetime.fromisoformat(f"{line[:26].decode()}+00:00").timestamp()
 
 

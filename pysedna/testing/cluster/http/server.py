@@ -35,9 +35,11 @@ _REASONS = {413: "RequestEntityTooLarge", 415: "UnsupportedMediaType"}
 class ApiServer:
     """An HTTP API server on top of a `Registry`.
 
-    `first_version` is the first resource version of a new cluster. `pod_access`: for nodes that run processes; with it,
-    other users of this machine are refused. The constructor opens the state file, and raises `StateFileError` if it
-    cannot be used.
+    The constructor opens the state file, and raises `StateFileError` if the file cannot be used.
+
+    :param first_version: the first resource version of a new cluster.
+    :param pod_access: serves logs and exec for nodes that run pods as processes. If it is given, requests from other
+        users of this machine are rejected.
     """
 
     def __init__(
@@ -55,7 +57,7 @@ class ApiServer:
         self._port = port
         self._hub = Hub()
         self.listeners: list[Callable[[Event], None]] = [self._hub.on_commit]
-        """Called on the server's thread after each write."""
+        """The functions that are called on the server's thread after each write."""
         self._state = StateFile(state, first_version=first_version) if state is not None else None
         self.backend = Registry(state=self._state, committed=self._on_commit, first_version=first_version)
         self._handlers = Handlers(
@@ -66,7 +68,7 @@ class ApiServer:
             "localcluster-server",
             self._handle,
             _LIMITS,
-            error_response=_refusal,
+            error_response=_rejection,
             on_stop=self._hub.end,
             cancel_active=True,
         )
@@ -91,7 +93,7 @@ class ApiServer:
             raise StartError(f"cannot listen on {self._host}:{self._port}: {error.strerror or error}") from error
 
     def stop(self, timeout: float | None = None) -> bool:
-        """End all requests, stop the thread and close the state file. False if this takes longer than `timeout`."""
+        """End all requests, stop the thread and close the state file. Return False if `timeout` expires first."""
         stopped = self._http.stop(_GRACE, timeout)
         if stopped and self._state is not None:
             self._state.close()
@@ -107,7 +109,7 @@ class ApiServer:
         def run() -> None:
             try:
                 done.set_result(function())
-            except BaseException as error:  # noqa: BLE001 - the caller's thread raises it
+            except BaseException as error:  # noqa: BLE001 - the exception is raised again on the caller's thread
                 done.set_exception(error)
 
         self._http.call_soon(run)
@@ -162,9 +164,13 @@ class ApiServer:
         return web.Response(text="404 page not found\n", status=404)
 
     def _check_origin(self, request: web.BaseRequest) -> None:
-        """Refuse requests from web pages: these have an Origin header or, after DNS rebinding, a foreign Host."""
+        """Reject requests from web pages.
+
+        Such a request has an Origin header or, in a DNS rebinding attack, a Host header that is not a loopback address.
+        """
         host = request.url.host or ""
-        # websocket-client, which the official client uses, sends the server's own origin. No page has that one.
+        # The official Python client uses websocket-client, which sends the server's own URL as the Origin. Allowing
+        # this is safe, because no web page has that origin.
         own = f"{request.scheme}://{request.host}" if is_loopback(host) and "Upgrade" in request.headers else None
         if request.headers.get("Origin", own) != own:
             raise ForbiddenError("requests with an Origin header are refused, because they come from web pages")
@@ -172,7 +178,7 @@ class ApiServer:
             raise ForbiddenError(f"the Host header must name a loopback address, got {host!r}")
 
 
-def _refusal(status: int, message: str) -> web.Response:
+def _rejection(status: int, message: str) -> web.Response:
     return _failure(ApiError(message, status=status, reason=_REASONS.get(status, "BadRequest")))
 
 

@@ -1,7 +1,7 @@
-"""Watch responses: one task per watch, which reads new events from the store's history.
+"""Streams watch responses. Each watch has its own task, which reads new events from the store's history.
 
-A write wakes the watches of its resource. Each of them has a position in the shared, bounded history instead of a queue
-of its own. A client that stops reading only blocks its own task, and is disconnected after `stall` seconds.
+A write wakes the watches of the written resource. A watch has no queue of its own, only a position in the shared,
+bounded history. A client that stops reading only blocks its own task, and is disconnected after `stall` seconds.
 """
 
 import asyncio
@@ -27,9 +27,10 @@ class Wakeup:
         self._alarm: asyncio.TimerHandle | None = None
 
     async def wait(self, until: float) -> None:
-        """Wait until the watch is woken, or until a time of the event loop.
+        """Wait until the watch is woken, or until the event loop's clock reaches `until`.
 
-        The timer stays for the next call with the same time, because setting one takes longer than waking a watch.
+        The timer is reused if the next call has the same `until`, because setting a timer costs more than waking a
+        watch.
         """
         if self._alarm is None or self._alarm.when() != until:
             self.cancel_alarm()
@@ -42,7 +43,7 @@ class Wakeup:
 
 
 class Hub:
-    """The open watches by resource. Not thread-safe: used on the event loop only."""
+    """Tracks the open watches by resource. The class is not thread-safe, and is only used on the event loop."""
 
     def __init__(self) -> None:
         self._watchers: dict[str, set[Wakeup]] = {}
@@ -61,14 +62,14 @@ class Hub:
             wakeup.cancel_alarm()
 
     def on_commit(self, event: Event) -> None:
-        """Wake the watches of the written resource. The deletion of a definition ends the watches of its objects."""
+        """Wake the watches of the written resource. If a CRD was deleted, end the watches of its custom resource."""
         for wakeup in self._watchers.get(event.resource.qualified, ()):
             wakeup.event.set()
         if event.type == "DELETED" and event.resource.kind == "CustomResourceDefinition":
             self.end(event.stored.key.name)
 
     def end(self, resource: str | None = None, *, drop: bool = False) -> None:
-        """End the watches of a resource, or all watches. With `drop` the connections are cut instead of closed."""
+        """End the watches of a resource, or all watches. With `drop`, abort the connections instead of closing them."""
         for name, wakeups in self._watchers.items():
             if resource in (None, name):
                 for wakeup in wakeups:
@@ -103,7 +104,7 @@ async def stream(
     first = True
     while not wakeup.dropped:
         wakeup.event.clear()
-        ended = wakeup.ended  # read first, so that events from before the end are still sent
+        ended = wakeup.ended  # read the flag before polling, so that events from before the end are still sent
         try:
             items = watch.poll(_BATCH)
         except ApiError as error:
@@ -134,7 +135,7 @@ async def stream(
 
 
 class _Writer:
-    """Writes to one client, and disconnects it when it stops reading."""
+    """Writes to one client, and disconnects the client if it stops reading."""
 
     def __init__(self, request: web.BaseRequest, response: web.StreamResponse, stall: float) -> None:
         self._request = request
@@ -142,11 +143,12 @@ class _Writer:
         self._stall = stall
 
     async def send(self, data: bytes) -> bool:
-        """Send a part of the response. False if the client has disconnected or was disconnected."""
+        """Send a part of the response. Return False if the client has disconnected or was disconnected."""
         transport = self._request.transport
         if transport is None:
             return False
-        # A write cannot wait while the transport has room. Most clients keep up, so most events need no timer.
+        # A write never blocks while the transport's buffer has room, so it needs no timeout then. Most clients keep up,
+        # so this saves a timer for most events.
         has_room = transport.get_write_buffer_size() + len(data) < transport.get_write_buffer_limits()[0]
         try:
             async with nullcontext() if has_room else asyncio.timeout(self._stall):

@@ -1,4 +1,4 @@
-"""Sends reviews to webhooks over HTTPS."""
+"""Sends review requests, such as an AdmissionReview, to webhooks over HTTPS."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ _MESSAGES = {
 
 
 class Caller:
-    """Calls webhooks at their URL or, behind a Service, on this machine. Used on the server's event loop only."""
+    """Calls webhooks. The class is only used on the server's event loop.
+
+    A webhook with a URL is called at that URL. A webhook behind a Service is called at an address on this machine.
+    """
 
     def __init__(self, store: Store) -> None:
         self._store = store
@@ -58,10 +61,10 @@ class Caller:
 async def _post(url: str, body: bytes, seconds: int, host: str | None, context: ssl.SSLContext) -> tuple[int, bytes]:
     """Send a request, and return the status and the body of the response.
 
-    `host`: the name in the server's certificate, if it is not the one in the URL.
+    :param host: the name to expect in the server's certificate, if it differs from the host in the URL.
     """
     headers = {"Content-Type": "application/json", **({"Host": host} if host else {})}
-    # A session per call keeps no connections open, which a webhook that restarts would have closed.
+    # Use a new session for each call. A pooled connection would be dead if the webhook had restarted in the meantime.
     async with (
         aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=seconds), headers=headers) as session,
         session.post(url, data=body, ssl=context, server_hostname=host, allow_redirects=False) as response,
@@ -72,8 +75,9 @@ async def _post(url: str, body: bytes, seconds: int, host: str | None, context: 
 def endpoint(store: Store, reference: Json) -> str:
     """Return the host and port on this machine to which a Service leads. Raises CallError.
 
-    That is a ready pod of a process node, or else the target port at 127.0.0.1. If that port has a name, one of the
-    selected pods must have a container port of that name.
+    If the Service has a ready pod on a process node, the result is the address of that pod. Otherwise, the result is
+    the Service's target port at 127.0.0.1. A named target port is resolved through the container ports of the pods
+    that the Service selects.
     """
     name, namespace, port = reference["name"], reference["namespace"], reference["port"]
     service = store.find(built_in("Service").resource, ObjectKey(namespace, name))
@@ -86,7 +90,7 @@ def endpoint(store: Store, reference: Json) -> str:
     pods = store.list(built_in("Pod").resource, namespace=namespace).items
     behind = targets(Object.from_dict(service.object), [Object.from_dict(pod.object) for pod in pods])
     for host, number in behind.get((spec.get("clusterIP", ""), port), ()):
-        if is_loopback(host):  # pods of simulated nodes have other addresses
+        if is_loopback(host):  # skip pods on simulated nodes, whose addresses are not loopback addresses
             return f"{host}:{number}"
     if isinstance(target, int):
         return f"{_HOST}:{target}"
@@ -101,7 +105,7 @@ def endpoint(store: Store, reference: Json) -> str:
 
 
 def _reason(error: BaseException) -> str:
-    """The words of Go's HTTP client, as far as it matters."""
+    """Describe a connection error in roughly the words that Go's HTTP client would use."""
     match error:
         case TimeoutError():
             return "context deadline exceeded"

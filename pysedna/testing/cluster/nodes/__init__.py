@@ -1,1 +1,1 @@
-"""Nodes without a kubelet: choosing one for a pod, and the lifecycle of pods and their containers."""
+"""Nodes without a kubelet. This package schedules pods, and implements the lifecycle of pods and containers."""

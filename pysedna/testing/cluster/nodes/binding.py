@@ -1,7 +1,8 @@
 """Chooses a simulated node for a pod. Pure functions.
 
-As in kube-scheduler, an unschedulable node, taints, the node selector and required node affinity keep a pod off a node.
-Resources, preferences and the affinity between pods are ignored.
+As in kube-scheduler, a pod is kept off a node if the node is unschedulable, has a taint that the pod does not tolerate,
+or does not match the pod's node selector or required node affinity. Resource requests, scheduling preferences and
+inter-pod affinity are ignored.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ _UNREADY = {"False": "node.kubernetes.io/not-ready", "Unknown": "node.kubernetes
 
 
 def is_ours(pod: JsonView) -> bool:
-    """Whether the pod waits for the default scheduler, whose part this module takes."""
+    """Return whether the pod is waiting for the default scheduler, which this module stands in for."""
     metadata, spec, status = pod["metadata"], pod["spec"], pod.get("status") or {}
     return (
         not spec.get("nodeName")
@@ -30,7 +31,10 @@ def is_ours(pod: JsonView) -> bool:
 
 
 def choose(pod: JsonView, nodes: Sequence[JsonView], turn: int) -> tuple[str | None, str]:
-    """The name of the node for a pod, or None and the scheduler's message. `turn` selects among the nodes that fit."""
+    """Choose a node for a pod. Return the node's name and "", or None and a message if the pod fits no node.
+
+    :param turn: a counter that selects among the suitable nodes in round-robin order.
+    """
     obstacles = [_obstacle(pod["spec"], node) for node in nodes]
     fitting = [node["metadata"]["name"] for node, obstacle in zip(nodes, obstacles, strict=True) if obstacle is None]
     if fitting:
@@ -40,9 +44,11 @@ def choose(pod: JsonView, nodes: Sequence[JsonView], turn: int) -> tuple[str | N
 
 
 def runs_daemon(spec: JsonView, node: JsonView, *, is_there: bool) -> bool:
-    """Whether a DaemonSet with this pod spec has a pod on the node. `is_there`: it already has one.
+    """Return whether a DaemonSet with this pod spec should have a pod on the node.
 
-    Such a pod tolerates cordoned and unready nodes, and a new taint does not remove it.
+    DaemonSet pods tolerate cordoned and unready nodes. A new taint does not remove an existing pod.
+
+    :param is_there: whether the DaemonSet already has a pod on the node.
     """
     name = node["metadata"]["name"]
     keys = [""] if is_there else [_UNSCHEDULABLE["key"], *_UNREADY.values()]  # the empty key matches every taint
@@ -51,7 +57,7 @@ def runs_daemon(spec: JsonView, node: JsonView, *, is_there: bool) -> bool:
 
 
 def placement(node: JsonView) -> tuple[Any, ...]:
-    """The properties of a node that `choose` considers, for comparison."""
+    """Return the properties of a node that affect scheduling, so that two versions of the node can be compared."""
     spec = node.get("spec") or {}
     return node["metadata"].get("labels") or {}, spec.get("unschedulable"), [*_taints(node)]
 
@@ -68,10 +74,10 @@ def _obstacle(spec: JsonView, node: JsonView) -> str | None:
 
 
 def _taints(node: JsonView) -> Iterator[JsonView]:
-    """The taints that keep pods off the node.
+    """Yield the taints that keep pods off the node.
 
-    Taints of unready nodes are derived from the Ready condition: the API server taints each new node as not ready, and
-    the controller that removes the taint may not be running.
+    The not-ready and unreachable taints are derived from the Ready condition instead of being read from the spec. The
+    API server taints each new node as not ready, and the controller that removes this taint may not be running.
     """
     for taint in (node.get("spec") or {}).get("taints") or ():
         if taint.get("effect") in ("NoSchedule", "NoExecute") and taint.get("key") not in _UNREADY.values():
@@ -100,7 +106,7 @@ def _selects_node(spec: JsonView, metadata: JsonView) -> bool:
 
 
 def _matches(term: JsonView, metadata: JsonView) -> bool:
-    """Whether a node matches all requirements of a term. An empty term matches no node."""
+    """Return whether a node meets all requirements of a node selector term. An empty term matches no node."""
     labels, fields = metadata.get("labels") or {}, {"metadata.name": metadata["name"]}
     found = [_holds(requirement, labels) for requirement in term.get("matchExpressions") or ()]
     found += [_holds(requirement, fields) for requirement in term.get("matchFields") or ()]

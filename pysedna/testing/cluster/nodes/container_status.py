@@ -1,4 +1,4 @@
-"""The status of a container as a kubelet reports it, and the rules for restarts. Pure functions, for all nodes."""
+"""Pure functions that build container statuses as a kubelet does, and decide on restarts. All node types use them."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from informers import Json
 from pysedna.controller import rfc3339
 from workqueue.rate_limiters import exponential_delay
 
-KILLED = 143  # 128 + SIGTERM: what a container that does not handle the signal exits with
+KILLED = 143  # 128 + SIGTERM, the exit code of a container that does not handle the signal
 
 
 def waiting_status(container: Mapping[str, Any], reason: str) -> Json:
-    """The status of a container that has not run yet."""
+    """Return the status of a container that has not run yet."""
     return {
         "name": container["name"],
         "image": container.get("image", ""),
@@ -27,7 +27,7 @@ def waiting_status(container: Mapping[str, Any], reason: str) -> Json:
 
 
 def stop(status: Json, now: float) -> Json:
-    """The status of a container after its pod was stopped: one that was running exits with `KILLED`."""
+    """Return the status of a container after its pod was stopped. A running container exits with the code `KILLED`."""
     if "terminated" in status["state"]:
         return status
     started = status["state"].get("running", {}).get("startedAt")
@@ -38,28 +38,28 @@ def stop(status: Json, now: float) -> Json:
 
 
 def exit_code(status: Mapping[str, Any]) -> int | None:
-    """The exit code of a terminated container; None for any other."""
+    """Return the exit code of a container, or None if the container is not terminated."""
     ended = status["state"].get("terminated")
     return None if ended is None else int(ended.get("exitCode", 0))
 
 
 def is_running(status: Mapping[str, Any]) -> bool:
-    """Whether the container is running."""
+    """Return whether the container is running."""
     return "running" in status["state"]
 
 
 def restarts(policy: str, code: int) -> bool:
-    """Whether a container that exited with this code is restarted. `policy`: a restartPolicy."""
+    """Return whether a container that exited with `code` is restarted under the restartPolicy `policy`."""
     return policy == "Always" or (policy == "OnFailure" and code != 0)
 
 
 def restart_delay(crashes: int, *, base: float, longest: float) -> float:
-    """The seconds before the next restart, after this many exits in a row. The first restart is immediate."""
+    """Return the delay in seconds before a restart, after `crashes` exits in a row. The first restart is immediate."""
     return 0.0 if crashes <= 1 else exponential_delay(base, crashes - 2, longest)
 
 
 def terminated_state(status: Mapping[str, Any], code: int, started: str, now: float) -> Json:
-    """The state of a container that has exited."""
+    """Return the `terminated` state of a container that has exited."""
     ended = {
         "exitCode": code,
         "reason": "Completed" if code == 0 else "Error",

@@ -1,8 +1,11 @@
 """The state machine of a simulated container: waiting, running, terminated, restarting. Pure functions.
 
-`advance` takes a container's status and the time, and returns the status it should have now and when to call it again.
-Times in a status have whole seconds, so `Timestamps` keeps the exact ones, and the number of crashes in a row, between
-two calls. After a restart of the node it is empty, and the status serves instead.
+`advance` takes a container's status and the current time. It returns the status that the container should have now, and
+the time at which to call `advance` again.
+
+The times in a status only have whole seconds. Between two calls, the caller therefore keeps `Timestamps`, which holds
+the exact times and the number of consecutive crashes. After a restart of the node, this mapping is empty, and the
+values are taken from the status instead.
 """
 
 from __future__ import annotations
@@ -17,15 +20,17 @@ from pysedna.controller import rfc3339
 from pysedna.testing.cluster.nodes.container_status import restart_delay, restarts, stop, terminated_state
 
 Timestamps = Mapping[str, float]
-# A container that runs for 0 s and restarts without delay would otherwise keep `advance` busy for ever.
+# The maximum number of transitions per call of `advance`. Without a limit, a container that runs for 0 seconds and
+# restarts without delay would keep `advance` busy forever.
 _STEPS = 64
 
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """How a container behaves: how long it starts and runs (None: for ever), how it exits, and when it restarts.
+    """How a simulated container behaves: how long it takes to start, how long it runs, and how it exits and restarts.
 
-    `restart` is the pod's restartPolicy, or "Always" for a sidecar.
+    If `run_seconds` is None, the container runs forever. `restart` is the pod's restartPolicy, or "Always" for a
+    sidecar.
     """
 
     image: str
@@ -39,7 +44,11 @@ class Plan:
 
 @dataclass(frozen=True, slots=True)
 class ContainerResult:
-    """The result of `advance`: the status, when to call it again (None: never), and the `timestamps` to pass then."""
+    """The result of `advance`.
+
+    `wake` is the time at which to call `advance` again, or None if no further call is needed. Pass `timestamps` to the
+    next call.
+    """
 
     status: Json
     wake: float | None
@@ -47,7 +56,7 @@ class ContainerResult:
 
 
 def advance(status: Json, plan: Plan, now: float, timestamps: Timestamps, *, uid: str) -> ContainerResult:
-    """Bring a container to its state at `now`, in as many steps as are due."""
+    """Apply all state transitions that are due by `now` to a container's status."""
     remembered = dict(timestamps)
     for _ in range(_STEPS):
         following, wake = _step(status, plan, now, remembered, uid)
@@ -60,7 +69,10 @@ def advance(status: Json, plan: Plan, now: float, timestamps: Timestamps, *, uid
 def _step(
     status: Json, plan: Plan, now: float, timestamps: dict[str, float], uid: str
 ) -> tuple[Json | None, float | None]:
-    """The next status if a step is due, else None and the time at which it is due (None: never)."""
+    """Return (next status, None) if a transition is due, or else (None, time of the next transition).
+
+    The time is None if there will be no further transition.
+    """
     name, state = status["name"], status["state"]
     since = timestamps.setdefault(name, now if "waiting" in state else _since(state, now))
     if "terminated" in state and not restarts(plan.restart, int(state["terminated"].get("exitCode", 0))):
@@ -104,7 +116,7 @@ def _run(status: Json, at: float, timestamps: dict[str, float], uid: str, *, res
 
 
 def _change_image(status: Json, image: str, now: float, timestamps: dict[str, float]) -> Json:
-    """Replace the container at once. As in a kubelet, neither the restart policy nor a back-off applies."""
+    """Replace a container whose image has changed. As in a kubelet, no restart policy or back-off applies."""
     name = status["name"]
     timestamps[name], timestamps[f"{name}/crashes"] = now, 0
     if status["state"].get("waiting", {}).get("reason") in ("ContainerCreating", "PodInitializing"):
@@ -117,7 +129,7 @@ def _change_image(status: Json, image: str, now: float, timestamps: dict[str, fl
 def _exit(status: Json, plan: Plan, at: float, timestamps: dict[str, float]) -> Json:
     name = status["name"]
     ran = at - timestamps[name]
-    # As in a kubelet, a run of twice the longest back-off resets the number of crashes.
+    # As in a kubelet, the crash count is reset if the container ran for at least twice the maximum back-off.
     resets_backoff = ran >= 2 * plan.backoff_max
     timestamps[f"{name}/crashes"] = 0 if resets_backoff else _crashes(status, timestamps) + 1
     timestamps[name] = at
@@ -133,7 +145,7 @@ def _after_exit(
     if delay > 0:
         message = f"back-off {delay:g}s restarting failed container={status['name']}"
         waiting = {**past, "state": {"waiting": {"reason": "CrashLoopBackOff", "message": message}}}
-        # A kubelet reports the back-off only at its next sync of the pod. Until then the container is terminated.
+        # A kubelet only reports CrashLoopBackOff at its next sync of the pod. Until then, the status says terminated.
         return _when(timestamps[status["name"]] + delay / 2, now, lambda at: waiting)
     due = timestamps[status["name"]] + plan.start_seconds
     return _when(due, now, lambda at: _run(past, at, timestamps, uid, restarts=1))

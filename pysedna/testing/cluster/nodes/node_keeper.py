@@ -1,4 +1,4 @@
-"""The Node objects of the nodes that this process provides, and their heartbeats."""
+"""Creates the Node objects for the nodes that this process provides, and sends their heartbeats."""
 
 from __future__ import annotations
 
@@ -25,7 +25,11 @@ ARCHITECTURE = "kubernetes.io/arch"
 
 @dataclass(frozen=True, slots=True)
 class OwnNode:
-    """A node that this process provides. `runtime` and `about` say in its status how it runs pods."""
+    """A node that this process provides.
+
+    `runtime` and `about` describe how the node runs pods. They appear in the node's status as the container runtime and
+    the OS image.
+    """
 
     name: str
     labels: Mapping[str, str]
@@ -36,7 +40,7 @@ class OwnNode:
 
 
 def node_labels(name: str, machine: str = "x86_64") -> dict[str, str]:
-    """The labels that a kubelet sets. `machine`: the architecture, as `uname` calls it."""
+    """Return the labels that a kubelet sets on its node. `machine` is the architecture as `uname -m` reports it."""
     architecture = {"x86_64": "amd64", "aarch64": "arm64"}.get(machine, machine)
     return {"kubernetes.io/hostname": name, "kubernetes.io/os": "linux", ARCHITECTURE: architecture}
 
@@ -53,7 +57,7 @@ class NodeKeeper:
         self._created: dict[str, str] = {}
 
     def run(self, stop: threading.Event) -> None:
-        """Run until `stop` is set. Failed requests are retried with the next heartbeat, within a second."""
+        """Send heartbeats until `stop` is set. A failed heartbeat is retried within a second."""
         try:
             while True:
                 pause = self._heartbeat_seconds
@@ -95,7 +99,7 @@ class NodeKeeper:
 
 
 def node_status(node: OwnNode, conditions: Sequence[Mapping[str, Any]], now: str) -> dict[str, Any]:
-    """The status of a healthy node."""
+    """Return the status of a healthy node."""
     facts = [
         ("MemoryPressure", False, "KubeletHasSufficientMemory"),
         ("DiskPressure", False, "KubeletHasNoDiskPressure"),
@@ -128,7 +132,7 @@ def node_status(node: OwnNode, conditions: Sequence[Mapping[str, Any]], now: str
 
 
 def register_nodes(manager: Manager, nodes: Sequence[OwnNode], *, heartbeat_seconds: float) -> None:
-    """Let nodes join the cluster of a manager. Call it once, with all nodes."""
+    """Add the heartbeat sender, scheduler and stranded-pod controller to a manager. Call this once, with all nodes."""
     manager.add(NodeKeeper(manager.client, nodes, heartbeat_seconds))
     setup_scheduler(manager, [(node.name, node.labels) for node in nodes])
     setup_stranded_pods(manager, frozenset(node.name for node in nodes))

@@ -1,6 +1,7 @@
-"""`NodeOptions`: how the pods of simulated nodes behave, and the annotations that change it for one pod.
+"""`NodeOptions`, which controls how the pods on simulated nodes behave.
 
-The annotations have the names of the options, as in `simulate.pysedna.io/run-seconds`. Invalid values are ignored.
+Annotations override the options for a single pod. An annotation is named after its option, for example
+`simulate.pysedna.io/run-seconds`. Invalid values are ignored.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from dataclasses import dataclass, replace
 
 PREFIX = "simulate.pysedna.io/"
 KUBELET_VERSIONS = {"simulated": "v1.0.0-simulated", "process": "v1.0.0-process"}
-"""The kubelet versions in the status of our nodes, by container runtime. They distinguish them from real ones."""
+"""The kubelet versions that our nodes report, by container runtime. They distinguish our nodes from real nodes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,15 +20,15 @@ class NodeOptions:
     """How the containers of a simulated node behave.
 
     :param start_seconds: seconds from the creation or restart of a container until it runs.
-    :param run_seconds: seconds that it runs before it exits. With None, the pod of a Job runs for one second, and any
-        other pod forever.
-    :param exit_code: the code that it then exits with.
+    :param run_seconds: seconds that a container runs before it exits. With None, the pod of a Job runs for one second,
+        and any other pod runs forever.
+    :param exit_code: the code that a container exits with after `run_seconds`.
     :param stop_seconds: seconds that a deleted pod takes to stop, unless its grace period is shorter.
     :param init_seconds: seconds that an init container runs.
     :param init_exit_code: the exit code of init containers.
-    :param backoff_base: seconds before the second restart, doubled for each further one. As in a kubelet, the first
-        restart is immediate.
-    :param backoff_max: the limit of that delay, in seconds.
+    :param backoff_base: seconds before the second restart of a container. The delay doubles with each further restart.
+        As in a kubelet, the first restart is immediate.
+    :param backoff_max: the maximum delay before a restart, in seconds.
     :param heartbeat_seconds: seconds between the status updates of a node.
     """
 
@@ -42,9 +43,10 @@ class NodeOptions:
     heartbeat_seconds: float = 10.0
 
     def for_pod(self, annotations: Mapping[str, str]) -> NodeOptions:
-        """These options with the changes from the annotations of a pod.
+        """Return these options with the overrides from a pod's annotations applied.
 
-        :param annotations: such as ``{"simulate.pysedna.io/run-seconds": "5"}``. Invalid values are ignored.
+        :param annotations: the pod's annotations, such as ``{"simulate.pysedna.io/run-seconds": "5"}``. Invalid values
+            are ignored.
         """
         changes: dict[str, float | None] = {}
         for name in ("start-seconds", "run-seconds", "stop-seconds", "init-seconds"):

@@ -1,7 +1,7 @@
 """The lifecycle of a pod on a simulated node: how its status changes over time. Pure functions.
 
-`sync_pod` takes the pod from the API and the time, and returns the status it should have, when to call it again, and
-whether to delete the pod.
+`sync_pod` takes a pod and the current time. It returns the status that the pod should have, the time at which to call
+`sync_pod` again, and whether to delete the pod.
 """
 
 from __future__ import annotations
@@ -28,7 +28,10 @@ _JOB_SECONDS = 1.0
 
 @dataclass(frozen=True, slots=True)
 class SyncResult:
-    """The result of `sync_pod`. `wake`: when to call it again, in wall-clock seconds. `remove`: delete the pod now."""
+    """The result of `sync_pod`.
+
+    `wake` is the Unix time at which to call `sync_pod` again. If `remove` is true, the pod should be deleted now.
+    """
 
     status: Json
     wake: float | None = None
@@ -39,7 +42,11 @@ class SyncResult:
 def sync_pod(
     pod: Mapping[str, Any], now: float, options: NodeOptions, *, timestamps: Timestamps, pod_ip: str, host_ip: str
 ) -> SyncResult:
-    """Bring a bound pod, given as a plain dict, to its state at `now`. `timestamps`: those of the last result."""
+    """Compute the status that a scheduled pod should have at the time `now`.
+
+    :param pod: the pod, as a plain dict.
+    :param timestamps: the `timestamps` of the previous result for this pod.
+    """
     metadata, spec = pod["metadata"], pod["spec"]
     owners = [(owner["apiVersion"], owner["kind"]) for owner in metadata.get("ownerReferences") or ()]
     if options.run_seconds is None and ("batch/v1", "Job") in owners:
@@ -73,7 +80,7 @@ def _grace_deadline(pod: Mapping[str, Any], now: float, options: NodeOptions, ti
 def _containers(
     status: Json, pod: Mapping[str, Any], now: float, options: NodeOptions, timestamps: Timestamps
 ) -> tuple[Json, float | None, dict[str, float]]:
-    """Advance the init containers in order, and the other containers once those are done."""
+    """Advance the init containers in order, and advance the regular containers once initialization is complete."""
     remembered, wakes = dict(timestamps), list[float]()
 
     def advance(current: Json, container: Mapping[str, Any], restart: str, initial: bool) -> Json:

@@ -1,6 +1,6 @@
-"""The status of a pod as a kubelet reports it: phase and conditions follow from the containers.
+"""Builds the status of a pod as a kubelet does, deriving the phase and conditions from the container statuses.
 
-Pure functions for all kinds of nodes.
+The functions are pure. Both simulated nodes and process nodes use them.
 """
 
 from __future__ import annotations
@@ -14,22 +14,25 @@ from pysedna.testing.cluster.nodes import container_status as c
 
 INIT = "initContainerStatuses"
 Advance = Callable[[Json, Mapping[str, Any], str, bool], Json]
-"""From a container's status, its spec, its restart policy and whether it is an init container, to its next status."""
+"""A function that returns the next status of a container.
+
+Its arguments are the container's current status, its spec, its restart policy, and whether it is an init container.
+"""
 
 
 def is_finished(status: Mapping[str, Any]) -> bool:
-    """Whether the pod has finished."""
+    """Return whether the pod's phase is Succeeded or Failed."""
     return status.get("phase") in ("Succeeded", "Failed")
 
 
 def is_removable(metadata: Mapping[str, Any]) -> bool:
-    """Whether the node has to delete a pod that has ended."""
+    """Return whether the node has to complete the pod's deletion once the pod has stopped."""
     # With a grace period of 0 the node has nothing left to do; the pod only waits for its finalizers.
     return metadata.get("deletionTimestamp") is not None and metadata.get("deletionGracePeriodSeconds") != 0
 
 
 def initial_status(pod: Mapping[str, Any], now: float, *, pod_ip: str, host_ip: str) -> Json:
-    """The status with all fields that a kubelet sets when it accepts the pod."""
+    """Return the pod's status with all fields that a kubelet sets when it accepts the pod."""
     status: Json = dict(pod.get("status") or {})
     spec = pod["spec"]
     status.setdefault("phase", "Pending")
@@ -54,7 +57,7 @@ def _statuses(specs: Sequence[Mapping[str, Any]], present: Sequence[Json] | None
 
 
 def sidecars_of(spec: Mapping[str, Any]) -> set[str]:
-    """The names of the init containers that go on while the other containers run."""
+    """Return the names of the sidecars, which are the init containers that keep running with the other containers."""
     return {
         container["name"]
         for container in spec.get("initContainers") or ()
@@ -63,9 +66,10 @@ def sidecars_of(spec: Mapping[str, Any]) -> set[str]:
 
 
 def advance_in_order(status: Json, spec: Mapping[str, Any], advance: Advance) -> Json:
-    """Advance the init containers, each after the one before has succeeded, and then all other containers.
+    """Advance the init containers one after another, and then all regular containers.
 
-    A sidecar, which is an init container with the restart policy `Always`, only has to start.
+    Each init container must succeed before the next container is advanced. A sidecar, which is an init container with
+    the restart policy `Always`, only has to start.
     """
     policy = spec.get("restartPolicy", "Always")
     changed: Json = {**status}
@@ -87,7 +91,7 @@ def advance_in_order(status: Json, spec: Mapping[str, Any], advance: Advance) ->
 
 
 def advance_stopping(status: Json, spec: Mapping[str, Any], advance: Advance) -> Json:
-    """Advance all containers of a pod that is ending: none has to wait for another one, and none is restarted."""
+    """Advance all containers of a pod that is stopping. No container waits for another, and none is restarted."""
     changed: Json = {**status}
     for field, containers in ((INIT, spec.get("initContainers") or ()), ("containerStatuses", spec["containers"])):
         pairs = zip(status.get(field) or (), containers, strict=True)
@@ -101,7 +105,7 @@ def _is_initialized(container: Json, *, sidecar: bool) -> bool:
 
 
 def final_status(status: Json, spec: Mapping[str, Any], now: float) -> Json:
-    """The status of a pod that was stopped."""
+    """Return the status of a pod that was stopped."""
     for name in (INIT, "containerStatuses"):
         if name in status:
             status = {**status, name: [c.stop(container, now) for container in status[name]]}
@@ -111,7 +115,7 @@ def final_status(status: Json, spec: Mapping[str, Any], now: float) -> Json:
 
 
 def summary(status: Json, spec: Mapping[str, Any], now: float) -> Json:
-    """The status with the phase and the conditions that follow from its containers."""
+    """Return the pod's status with the phase and the conditions derived from its container statuses."""
     return _conditions({**status, "phase": _phase(status, spec)}, spec, now)
 
 

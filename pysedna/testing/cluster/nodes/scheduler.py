@@ -15,7 +15,7 @@ _SOON = 0.05
 
 
 def setup_scheduler(manager: Manager, own: Sequence[tuple[str, Mapping[str, str]]]) -> None:
-    """Add the scheduler to a manager. `own`: the name and labels of each node that pods may be bound to."""
+    """Add the scheduler to a manager. `own` lists the name and labels of each node that pods may be bound to."""
     pods = manager.informers.informer(POD).lister
     nodes = manager.informers.informer(NODE).lister
     scheduler = Scheduler(pods, nodes, own, manager.recorder("default-scheduler"))
@@ -28,7 +28,7 @@ def _is_unbound(event: Event) -> bool:
 
 
 def placement_changed(event: Event) -> bool:
-    """Whether other pods may fit the node now. Heartbeats change nothing."""
+    """Return whether a Node event can change which pods fit the node. This is false for a heartbeat."""
     return event.old is None or event.new is None or placement(event.old) != placement(event.new)
 
 
@@ -38,15 +38,15 @@ class Scheduler:
     def __init__(
         self, pods: Lister, nodes: Lister, own: Sequence[tuple[str, Mapping[str, str]]], recorder: EventRecorder
     ) -> None:
-        """`own`: the name and labels of each node that pods may be bound to."""
+        """Create a scheduler. `own` lists the name and labels of each node that pods may be bound to."""
         self._pods = pods
         self._nodes = nodes
         self._own = own
         self._recorder = recorder
-        self._bound = 0  # pods so far, so that the nodes take turns
+        self._bound = 0  # the number of pods bound so far, which is used to choose nodes in round-robin order
 
     def pending_pods(self) -> list[ObjectKey]:
-        """The pods that wait for a node."""
+        """Return the keys of the pods that are waiting for a node."""
         return [pod.key for pod in self._pods.list() if is_ours(pod)]
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
@@ -71,7 +71,7 @@ class Scheduler:
                 context.client.resource(POD).create(binding, subresource="binding")
                 self._bound += 1
         except (ConflictError, NotFoundError) as error:
-            # The pod was bound, changed or deleted meanwhile, which the next event will show.
+            # The pod was bound, changed or deleted in the meantime. The next watch event will show its new state.
             context.log.debug("binding pod %s failed: %s", key, error)
         except ForbiddenError as error:
             if not error.has_cause("NamespaceTerminating"):
@@ -80,7 +80,10 @@ class Scheduler:
         return None
 
     def _has_changed(self, chosen: Mapping[str, Any], context: Context) -> bool:
-        """Whether the node was chosen from an old cache: no pod may be bound to a node that was just cordoned."""
+        """Return whether the chosen node's labels, taints or schedulability on the server differ from the cached copy.
+
+        This check prevents a stale cache from binding a pod to a node that was just cordoned.
+        """
         try:
             live = context.client.resource(NODE).get(ObjectKey("", chosen["metadata"]["name"]))
         except NotFoundError:
@@ -88,7 +91,7 @@ class Scheduler:
         return placement(live.to_dict()) != placement(chosen)
 
     def _node(self, name: str, labels: Mapping[str, str]) -> Mapping[str, Any]:
-        """The Node object, or its expected metadata if `NodeKeeper` has not created it yet."""
+        """Return the Node object, or only its expected metadata if `NodeKeeper` has not created the node yet."""
         cached = self._nodes.get(ObjectKey("", name))
         if cached is None:
             return {"metadata": {"name": name, "labels": labels}}

@@ -1,6 +1,6 @@
-"""Simulated nodes: they bind, run and stop pods without a kubelet, on any API server.
+"""Simulated nodes, which bind, run and stop pods without a kubelet. They work with any API server.
 
-`PodRunner` writes the pod statuses that `pod_lifecycle` decides on. It only touches pods of the given nodes.
+`PodRunner` writes the pod statuses that `pod_lifecycle` computes. It only touches pods on the given nodes.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _SOON = 0.05
 
 
 def simulated_node(name: str) -> OwnNode:
-    """The description of a simulated node."""
+    """Return the description of a simulated node."""
     labels = {**node_labels(name), "simulate.pysedna.io/node": "true"}
     return OwnNode(name, labels, HOST_IP, "simulated", "simulated")
 
@@ -50,12 +50,12 @@ class PodRunner:
         self._known: dict[ObjectKey, tuple[str, str, Mapping[str, float]]] = {}
 
     def concerns(self, event: Event) -> bool:
-        """Predicate: whether the pod is bound to one of the nodes."""
+        """Return whether the event is about a pod that is bound to one of the simulated nodes."""
         obj = event.new if event.new is not None else event.old
         return obj is not None and obj["spec"].get("nodeName") in self._nodes
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
-        """Bring one pod to its current state."""
+        """Update the status of one pod, and delete the pod if it is terminating and has stopped."""
         pod = self._pods.get(key)
         if pod is None:
             self._forget(key)
@@ -65,13 +65,14 @@ class PodRunner:
         found = sync_pod(pod.to_dict(), now, self._options, timestamps=timestamps, pod_ip=address, host_ip=HOST_IP)
         try:
             write_pod_status(context, pod, found.status)
-            with self._lock:  # only now: a step that was not written has not happened
+            # Store the timestamps only after the write has succeeded, so that they always match the stored status.
+            with self._lock:
                 self._known[key] = (pod.uid, address, found.timestamps)
             if found.remove:
                 context.client.resource(POD).delete(key, uid=pod.uid, grace_period=0)
                 return None
         except ConflictError as error:
-            # The cache was behind, or another client changed the pod: decide again on the new version.
+            # The cache was stale, or another client changed the pod. Compute the status again from the new version.
             context.log.debug("updating the status of pod %s failed, retrying: %s", key, error)
             return Result(requeue_after=_SOON)
         except NotFoundError:

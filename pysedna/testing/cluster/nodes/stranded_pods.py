@@ -1,7 +1,8 @@
-"""Handles pods that are bound to nodes that do not exist: records an event, and completes their deletion.
+"""Handles pods that are bound to a node that does not exist.
 
-On a real cluster the pod garbage collector deletes such pods after 40 seconds. Here they stay, because tests use them
-to write the status of a pod themselves.
+The controller records a warning Event for such a pod. If the pod is being deleted, the controller completes the
+deletion. On a real cluster, the pod garbage collector deletes such pods after 40 seconds. Here they are kept, because
+tests use them when they want to write the status of a pod themselves.
 """
 
 from __future__ import annotations
@@ -18,9 +19,12 @@ NODE_INDEX = "stranded-pods-node"
 
 
 def setup_stranded_pods(manager: Manager, simulated: frozenset[str]) -> None:
-    """Add the controller to a manager. `simulated`: the names of the simulated nodes, which exist or soon will.
+    """Add the controller for stranded pods to a manager.
 
-    It does nothing on a cluster with real nodes, which has its own pod garbage collector.
+    The controller does nothing on a cluster with real nodes, because such a cluster has its own pod garbage collector.
+
+    :param simulated: the names of the nodes that this process provides. They count as existing even before their Node
+        objects have been created.
     """
     pods = manager.informers.informer(POD, indexers={NODE_INDEX: field_index("spec.nodeName")}).lister
     nodes = manager.informers.informer(NODE).lister
@@ -30,7 +34,7 @@ def setup_stranded_pods(manager: Manager, simulated: frozenset[str]) -> None:
 
 
 def _concerns(event: Event) -> bool:
-    """Whether the pod was bound or deleted. Changes of its status do not matter."""
+    """Return whether the pod is new, was bound to a node, or was marked for deletion. Status changes are ignored."""
     return event.new is not None and (event.old is None or _relevant_fields(event.old) != _relevant_fields(event.new))
 
 
@@ -39,13 +43,13 @@ def _relevant_fields(pod: Object) -> tuple[Any, ...]:
 
 
 def has_kubelet(nodes: Iterable[Mapping[str, Any]]) -> bool:
-    """Whether one of the nodes has a kubelet."""
+    """Return whether any of the nodes has a real kubelet."""
     versions = (((node.get("status") or {}).get("nodeInfo") or {}).get("kubeletVersion") for node in nodes)
     return any(version not in (None, "", *KUBELET_VERSIONS.values()) for version in versions)
 
 
 class StrandedPods:
-    """Completes the deletion of pods without an existing node, and records an event for the others."""
+    """Handles pods whose node does not exist. It deletes terminating pods, and records an Event for all others."""
 
     def __init__(self, pods: Lister, nodes: Lister, simulated: frozenset[str], recorder: EventRecorder) -> None:
         self._pods = pods
@@ -54,11 +58,11 @@ class StrandedPods:
         self._recorder = recorder
 
     def pods_of(self, node: Object) -> list[ObjectKey]:
-        """The keys of the pods that are bound to a node."""
+        """Return the keys of the pods that are bound to a node."""
         return [pod.key for pod in self._pods.by_index(NODE_INDEX, node.name)]
 
     def reconcile(self, key: ObjectKey, context: Context) -> None:
-        """Handle one pod."""
+        """If the pod's node does not exist, record an Event, or complete the deletion if the pod is terminating."""
         pod = self._pods.get(key)
         if pod is None:
             return
@@ -76,7 +80,7 @@ class StrandedPods:
             context.log.debug("pod %s was already deleted: %s", key, error)
 
     def _exists(self, name: str, context: Context) -> bool:
-        """Whether the node exists, according to the cache or, in case that is behind, the server."""
+        """Return whether the node exists. If it is not in the cache, ask the server, because the cache may be stale."""
         if self._nodes.get(ObjectKey("", name)) is not None:
             return True
         try:

@@ -10,11 +10,14 @@ from informers.objects import JsonView
 from pysedna.testing.cluster.errors import CreateContainerError
 
 Read = Callable[[str, str], Mapping[str, bytes] | None]
-"""From the kind (ConfigMap or Secret) and name of an object to its data; None if it does not exist."""
+"""A function that takes a kind (ConfigMap or Secret) and a name, and returns the object's data or None if missing."""
 
 
 def variables(pod: JsonView, container: JsonView, base: Mapping[str, str], read: Read) -> dict[str, str]:
-    """`base` with the container's `envFrom` and `env`, in this order. Raises CreateContainerError."""
+    """Return the environment of a container: `base`, overridden by `envFrom` and then by `env`.
+
+    :raises CreateContainerError: if a required source is missing or a source is not supported.
+    """
     found = dict(base)
     for source in container.get("envFrom") or ():
         for kind, field in (("ConfigMap", "configMapRef"), ("Secret", "secretRef")):
@@ -29,7 +32,7 @@ def variables(pod: JsonView, container: JsonView, base: Mapping[str, str], read:
 
 
 def command(container: JsonView, images: Mapping[str, Sequence[str]], known: Mapping[str, str]) -> list[str]:
-    """The command and arguments of a container. Raises CreateContainerError if there is no command."""
+    """Return the command and arguments of a container. Raises CreateContainerError if there is no command."""
     image = container.get("image", "")
     start = container.get("command") or _command_of(image, images)
     if not start:
@@ -41,14 +44,14 @@ def command(container: JsonView, images: Mapping[str, Sequence[str]], known: Map
 
 
 def expand(text: str, known: Mapping[str, str]) -> str:
-    """Replace `$(NAME)` by known variables; `$$` is a literal `$`."""
+    """Replace each `$(NAME)` with the value of that variable in `known`, if any, and each `$$` with a literal `$`."""
     return re.sub(
         r"\$\$|\$\(([^()]+)\)", lambda match: "$" if match[0] == "$$" else known.get(match[1], match[0]), text
     )
 
 
 def data_of(kind: str, name: str, read: Read, *, optional: bool | None) -> Mapping[str, bytes]:
-    """The data of a ConfigMap or Secret. Raises CreateContainerError if it does not exist and is not optional."""
+    """Return the data of a ConfigMap or Secret. Raises CreateContainerError if a required object does not exist."""
     data = read(kind, name)
     if data is None and not optional:
         raise CreateContainerError(f'{kind.lower()} "{name}" not found')
@@ -56,7 +59,7 @@ def data_of(kind: str, name: str, read: Read, *, optional: bool | None) -> Mappi
 
 
 def field_of(pod: JsonView, path: str) -> str:
-    """The value of a field of a pod, as a `fieldRef` names it."""
+    """Return the value of the pod field that the `fieldPath` of a `fieldRef` selects."""
     if match := re.fullmatch(r"metadata\.(labels|annotations)\['(.+)'\]", path):
         return str((pod["metadata"].get(match[1]) or {}).get(match[2], ""))
     value: Any = pod
@@ -70,7 +73,7 @@ def field_of(pod: JsonView, path: str) -> str:
 
 
 def _value(pod: JsonView, variable: JsonView, read: Read) -> str | None:
-    """The value of a variable; None if it comes from something optional that does not exist."""
+    """Return the value of a variable, or None if it refers to an optional object or key that does not exist."""
     source = variable.get("valueFrom")
     if not source:
         return str(variable.get("value", ""))
@@ -92,7 +95,10 @@ def _command_of(image: str, images: Mapping[str, Sequence[str]]) -> Sequence[str
 
 
 def _names(image: str) -> Iterable[str]:
-    """The names under which the command of an image may be given: with and without tag and registry."""
+    """Return the names under which to look up an image's command, from the most specific to the least specific.
+
+    They are the full image name, the name without its tag or digest, and the last path component of that name.
+    """
     repository = image.partition("@")[0]
     if ":" in repository.rpartition("/")[2]:
         repository = repository.rpartition(":")[0]

@@ -30,9 +30,9 @@ def prepare(volume: Volume) -> None:
 
 
 def prepare_source(mount: Mount) -> None:
-    """Create the part of a volume that a mount names.
+    """Create the directory for a mount's subPath if the path does not exist in the volume.
 
-    :raises CreateContainerError: if it does not exist in a read-only volume.
+    :raises CreateContainerError: if the path is missing from a volume whose files the node writes, such as a ConfigMap.
     """
     if mount.source.exists():
         return
@@ -44,12 +44,12 @@ def prepare_source(mount: Mount) -> None:
 
 
 def make_directory(path: Path) -> None:
-    """Create a directory for its owner only, with its parents."""
+    """Create a directory that only its owner can access, and any missing parent directories."""
     path.mkdir(parents=True, exist_ok=True, mode=0o700)
 
 
 def replace(path: Path, content: bytes, mode: int = 0o600) -> None:
-    """Write a file in one step, for its owner only: readers find the old content or the new one."""
+    """Atomically write a file that only its owner can access. Readers see either the old or the new content."""
     make_directory(path.parent)
     new = path.with_name(f".{path.name}.new")
     new.unlink(missing_ok=True)

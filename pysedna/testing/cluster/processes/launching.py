@@ -1,4 +1,4 @@
-"""Prepares a container: its files, and the launch that tells the shim what to run where."""
+"""Prepares a container's files and its *launch*, which is the dict that tells the shim how to start the container."""
 
 from __future__ import annotations
 
@@ -26,7 +26,11 @@ if TYPE_CHECKING:
 
 
 class Launcher:
-    """Prepares containers. `private_mounts`: mount volumes at their paths instead of rewriting paths."""
+    """Prepares containers for starting.
+
+    With `private_mounts`, volumes are mounted at their mount paths in a private mount namespace. Otherwise, the mount
+    paths are rewritten wherever they occur in the container's command, environment and working directory.
+    """
 
     def __init__(
         self,
@@ -95,28 +99,29 @@ class Launcher:
 
 
 def _base_environment(pod: JsonView, home: Path) -> dict[str, str]:
-    """Variables that every container has. `python` is the one that runs the cluster."""
+    """Return the variables that every container has. PATH begins with the directory of the running interpreter."""
     return {
         "PATH": os.pathsep.join([os.path.dirname(sys.executable), os.environ.get("PATH", os.defpath)]),
         "HOME": str(home),
         "HOSTNAME": hostname(pod),
         "LANG": "C.UTF-8",
-        # Without an image, a container trusts the same certificate authorities as this process.
+        # There is no image that could supply CA certificates, so a container trusts the same CAs as this process.
         **{name: os.environ[name] for name in ("SSL_CERT_FILE", "SSL_CERT_DIR") if name in os.environ},
     }
 
 
 def _with_rewritten_paths(launch: dict[str, Any], used: Sequence[Mount], hosts: Mapping[str, str]) -> dict[str, Any]:
-    """Put links to the volumes below the container's root, and replace the paths of mounts by those."""
+    """Create symlinks to the volumes below the container's root, and return a launch that uses the symlinks' paths."""
     root = launch["root"]
     for mount in sorted(used, key=lambda mount: mount.target):
         link = Path(root + mount.target)
         files.make_directory(link.parent)
-        if link.is_symlink():  # of an earlier pod, if another mount above it is a hostPath
+        if link.is_symlink():  # an earlier pod may have left this link, if it lies inside a hostPath mount
             link.unlink()
         link.symlink_to(mount.source)
     paths = replacements([mount.target for mount in used], root, os.path.exists)
-    names = {name: address for name, address in hosts.items() if "." in name}  # others may be ordinary words
+    # Only replace host names that contain a dot. A short Service name could also be an ordinary word.
+    names = {name: address for name, address in hosts.items() if "." in name}
 
     def other(text: str) -> str:
         return rewrite(text, paths, names)
@@ -131,14 +136,14 @@ def _with_rewritten_paths(launch: dict[str, Any], used: Sequence[Mount], hosts: 
 
 
 def _termination_message_file(container: JsonView, used: Sequence[Mount]) -> str | None:
-    """Return the file of this machine behind `terminationMessagePath`; None unless that path is in a volume."""
+    """Return the file on this machine for `terminationMessagePath`, or None if the path is in no writable volume."""
     path = Path(os.path.normpath(container.get("terminationMessagePath") or "/"))
     around = [mount for mount in used if path.parent.is_relative_to(mount.target) and not mount.read_only]
     if not around:
         return None
     mount = max(around, key=lambda mount: mount.target)
     file = mount.source / path.relative_to(mount.target)
-    if file.is_file():  # of the previous run
+    if file.is_file():  # remove the message of the previous run
         file.unlink()
     return str(file)
 
@@ -149,7 +154,7 @@ def _memory_limit(container: JsonView) -> int | None:
 
 
 def check_supported(pod: JsonView, container: JsonView, *, uid: int) -> None:
-    """Raise CreateContainerError if a container asks for more than a process of the user `uid` can have."""
+    """Raise CreateContainerError if the container needs a feature that a plain process of the user `uid` lacks."""
     context = {**(pod["spec"].get("securityContext") or {}), **(container.get("securityContext") or {})}
     user = context.get("runAsUser")
     if user not in (None, uid):

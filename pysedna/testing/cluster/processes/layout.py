@@ -1,4 +1,4 @@
-"""Where the files of process nodes are, below one directory that only its owner can read."""
+"""The paths of the files of process nodes. All files are below one directory that only its owner can read."""
 
 from __future__ import annotations
 
@@ -17,11 +17,14 @@ class PodLayout:
         return self.directory / "volumes" / name
 
     def home(self, container: str) -> Path:
-        """The home and default working directory of a container."""
+        """Return a container's home directory, which is also its default working directory."""
         return self.directory / "home" / container
 
     def root(self, container: str) -> Path:
-        """Where the private file system of a container is put together; with rewritten paths, its volumes."""
+        """Return the directory in which a container's private file system is assembled.
+
+        Without private mounts, this directory holds the symlinks to the container's volumes instead.
+        """
         return self.directory / "root" / container
 
     def log(self, container: str, restarts: int) -> Path:
@@ -29,7 +32,7 @@ class PodLayout:
 
     @property
     def hosts(self) -> Path:
-        """The /etc/hosts of the containers."""
+        """The file that the pod's containers see as /etc/hosts."""
         return self.directory / "hosts"
 
     @property
@@ -38,7 +41,10 @@ class PodLayout:
         return self.directory / "ports"
 
     def launch(self, container: str) -> Path:
-        """How the container was started, for further commands in the same environment. It may contain secrets."""
+        """Return the file that records how a container was started. The file may contain secrets.
+
+        Probes and `kubectl exec` read the file to run further commands in the same environment.
+        """
         return self.directory / "launches" / f"{container}.json"
 
 
@@ -49,12 +55,12 @@ class Layout:
     directory: Path
 
     def host_path(self, node: str, path: str) -> Path:
-        """The place of a hostPath of a node, so that each node has its own files."""
+        """Return the real location of a hostPath. Each node has its own directory, so nodes do not share files."""
         return self.directory / "nodes" / node / os.path.normpath(f"/{path}").strip("/")
 
     @property
     def pods(self) -> Path:
-        """The directory with a directory for each pod, named after its uid."""
+        """The directory that contains one subdirectory per pod, named after the pod's UID."""
         return self.directory / "pods"
 
     def pod(self, uid: str) -> PodLayout:

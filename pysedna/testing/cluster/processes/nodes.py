@@ -1,4 +1,4 @@
-"""`ProcessNodes`: the nodes of a cluster that run pods as processes, and who may have them."""
+"""`ProcessNodes`, the nodes that run pods as processes, and the checks of whether such nodes are safe to start."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ _MOUNT_SECONDS = 30.0
 
 
 class ProcessNodes:
-    """Nodes with these names that run pods as processes. Raises DirectoryError."""
+    """A set of nodes that run pods as processes. The constructor raises DirectoryError if the directory is unusable."""
 
     def __init__(self, names: Sequence[str], options: ProcessOptions) -> None:
         directory = private_directory(options.directory)
@@ -42,8 +42,8 @@ class ProcessNodes:
         self._options = options
         self.addresses = {name: loopback_address(NODES, f"{directory}/{name}", ()) for name in names}
         self.kubelet_ports: Mapping[str, int] = {}
-        wanted = options.private_mounts
-        self._private_mounts = can_mount(directory) if wanted is None else wanted
+        desired = options.private_mounts
+        self._private_mounts = can_mount(directory) if desired is None else desired
 
     @property
     def own_nodes(self) -> list[OwnNode]:
@@ -56,7 +56,7 @@ class ProcessNodes:
         ]
 
     def close(self) -> None:
-        """Remove the directory if it is a temporary one. Call it when the manager has stopped."""
+        """Remove the nodes' directory if it is temporary. Call this method after the manager has stopped."""
         if self._options.directory is None:
             shutil.rmtree(self.layout.directory, ignore_errors=True)
 
@@ -92,7 +92,7 @@ def check_allowed(host: str, options: ProcessOptions) -> None:
 
 
 def private_directory(path: str | Path | None) -> Path:
-    """Create a directory that only its owner can use, by default a temporary one. Raises DirectoryError."""
+    """Create a directory that only its owner can use. If `path` is None, it is temporary. Raises DirectoryError."""
     if path is None:
         return Path(tempfile.mkdtemp(prefix="pysedna-nodes-"))
     try:
@@ -110,7 +110,10 @@ def private_directory(path: str | Path | None) -> Path:
 
 
 def can_mount(directory: Path) -> bool:
-    """Whether this user may have private mounts: root may, others if the kernel allows user namespaces."""
+    """Return whether this user can create private mounts, by starting a test container.
+
+    Root can create private mounts. Other users can only do so if the kernel allows user namespaces.
+    """
     root = directory / "probe"
     make_directory(root)
     launch = {

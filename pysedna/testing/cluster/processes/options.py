@@ -14,13 +14,16 @@ from informers.support import checked
 class ProcessOptions:
     """How nodes run pods as processes.
 
-    :param images: the command of each image, for containers without a command. A key without a tag stands for all tags.
-    :param directory: where the files of the nodes, volumes and logs are kept. By default they are in a temporary
-        directory, which is removed with the cluster.
-    :param allow_root: run pods although this process belongs to root.
-    :param private_mounts: mount volumes at their paths; None does so if this user may.
-    :param backoff_base: seconds before the second restart of a container, doubled for each further one as in a kubelet.
-    :param backoff_max: the limit of that delay, in seconds.
+    :param images: maps image names to the commands to run for containers that do not specify a command. An image name
+        without a tag matches all tags.
+    :param directory: the directory for the nodes' files, volumes and logs. The default is a temporary directory, which
+        is removed when the cluster stops.
+    :param allow_root: whether to run pods even if this process runs as root.
+    :param private_mounts: whether to mount volumes at their mount paths in a private mount namespace. With None,
+        private mounts are used if the current user is allowed to create them.
+    :param backoff_base: seconds before the second restart of a container. As in a kubelet, the delay doubles with each
+        further restart.
+    :param backoff_max: the maximum delay before a restart, in seconds.
     """
 
     images: Mapping[str, Sequence[str]] = field(default_factory=dict)

@@ -1,4 +1,4 @@
-"""Replaces paths and names of Services in texts, where a container cannot have private mounts. Pure functions."""
+"""Pure functions that rewrite mount paths and Service names in strings, for containers without private mounts."""
 
 from __future__ import annotations
 
@@ -7,9 +7,10 @@ from collections.abc import Callable, Iterable, Mapping
 
 
 def replacements(mount_paths: Iterable[str], root: str, exists: Callable[[str], bool]) -> dict[str, str]:
-    """The prefix of paths that each mount path stands for, and its place below `root`.
+    """Return a mapping from the path prefixes that need rewriting to their locations below `root`.
 
-    Parents that only exist because of the mount belong to it: with a mount at /data/train, a text may name /data.
+    If a parent directory of a mount path does not exist on this machine, the parent is rewritten too. For example, with
+    a mount at /data/train, a command may also refer to /data.
     """
     found = {}
     for path in mount_paths:
@@ -21,7 +22,7 @@ def replacements(mount_paths: Iterable[str], root: str, exists: Callable[[str], 
 
 
 def rewrite(text: str, paths: Mapping[str, str], hosts: Mapping[str, str]) -> str:
-    """The text with paths and host names replaced, where they are not part of a longer one."""
+    """Replace paths and host names in a text, except where they are part of a longer name."""
     text = _replace(text, paths, before=r"[\w./~-]", after=r"(?=/|[^\w.-]|\.?$)")
     return _replace(text, hosts, before=r"[\w.-]", after=r"(?![\w-]|\.\w)")
 

@@ -1,4 +1,4 @@
-"""The processes of one pod, and what is known about the runs of its containers. Thread-safe."""
+"""Tracks the processes of one pod and the latest run of each of its containers. The class is thread-safe."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ from pysedna.testing.cluster.processes.runs import ContainerRun
 
 
 class PodProcesses:
-    """Starts and ends the containers of a pod.
+    """Starts and stops the containers of a pod.
 
-    `runs`: the latest runs, if this node ran the pod before it was restarted. `changed` is called when a container has
-    started or ended.
+    :param runs: the latest run of each container, if this node already ran the pod before the node was restarted.
+    :param changed: called when a container has started or ended, or when a probe changes its state.
     """
 
     def __init__(
@@ -50,12 +50,12 @@ class PodProcesses:
                 self._runs[container] = run
 
     def record(self, container: str, run: ContainerRun) -> None:
-        """Note a run that did not start."""
+        """Record a run that could not be started."""
         with self._lock:
             self._runs[container] = run
 
     def update(self, container: str, restarts: int, **changes: Any) -> None:
-        """Change what is known about a run, unless a later one has begun."""
+        """Apply changes to the run with the given restart count. Do nothing if a later run has already begun."""
         with self._lock:
             run = self._runs[container]
             if run.restarts != restarts or replace(run, **changes) == run:
@@ -64,20 +64,20 @@ class PodProcesses:
         self._changed()
 
     def stop(self, container: str, grace: float) -> None:
-        """Ask the processes of a container to end within `grace` seconds. Does not wait."""
+        """Ask the processes of a container to exit within `grace` seconds, and return without waiting."""
         with self._lock:
             process = self._processes.get(container)
         if process is not None:
             process.stop(grace)
 
     def close(self) -> list[Process]:
-        """Start no more containers. Returns the processes that may still run."""
+        """Prevent further containers from starting, and return the processes that may still be running."""
         with self._lock:
             self._closed = True
             return [*self._processes.values()]
 
     def remove(self) -> None:
-        """Kill what still runs, and delete the files of the pod."""
+        """Kill all remaining processes, and delete the files of the pod."""
         for process in self.close():
             process.kill()
         shutil.rmtree(self.layout.directory, ignore_errors=True)

@@ -1,4 +1,4 @@
-"""What a node does next for a pod, and the status of the pod. Pure functions."""
+"""Pure functions that compute a pod's status and decide which containers a process node starts or stops next."""
 
 from __future__ import annotations
 
@@ -25,10 +25,12 @@ from pysedna.testing.cluster.processes.runs import ContainerRun, advance
 
 @dataclass(frozen=True, slots=True)
 class PodStep:
-    """The result of `sync_pod`: the status, and what to do.
+    """The result of `sync_pod`: the pod's new status, and the actions that the node must take.
 
-    `start`: the run to start of each container. `stop`: the containers to end. `remove`: delete the pod, which has
-    ended. `wake`: when to look again, in wall-clock seconds.
+    :param start: the runs to start, by container name.
+    :param stop: the names of the containers to stop.
+    :param remove: whether to delete the pod, which has stopped.
+    :param wake: the Unix time at which to call `sync_pod` again.
     """
 
     status: Json
@@ -47,7 +49,11 @@ def sync_pod(
     pod_ip: str,
     host_ip: str,
 ) -> PodStep:
-    """Decide about a bound pod, given as a plain dict. `runs`: the latest run of each container that has had one."""
+    """Compute the status of a scheduled pod, and decide which of its containers to start or stop.
+
+    :param pod: the pod, as a plain dict.
+    :param runs: the latest run of each container. Containers that have never been started have no entry.
+    """
     metadata, spec = pod["metadata"], pod["spec"]
     alive = {name for name, run in runs.items() if run.alive}
     stop = alive - sidecars_of(spec) or alive  # sidecars end after all other containers
@@ -59,7 +65,8 @@ def sync_pod(
 
     def advance_container(status: Json, container: Mapping[str, Any], restart: str, initial: bool) -> Json:
         run, times = runs.get(status["name"]), (options.backoff_base, options.backoff_max)
-        if run is not None and status["name"] in outdated:  # as in a kubelet: at once, whatever the policy
+        # As in a kubelet, a container whose image has changed restarts immediately, whatever its restart policy.
+        if run is not None and status["name"] in outdated:
             run, restart = replace(run, crashes=0), "Always"
         step = advance(status, run, restart, now, uid=metadata["uid"], backoff=times)
         if step.start is not None:
@@ -68,7 +75,7 @@ def sync_pod(
             wakes.append(step.wake)
         return step.status
 
-    # If the node simulated its pods before, the status has other addresses.
+    # Discard the stored IP addresses. If this node used to be a simulated node, they are not the pod's real addresses.
     known = {name: value for name, value in (pod.get("status") or {}).items() if name not in ("hostIP", "podIP")}
     before = initial_status({**pod, "status": known}, now, pod_ip=pod_ip, host_ip=host_ip)
     if outdated or not (deleting or _is_done(spec, runs)):
@@ -83,7 +90,7 @@ def sync_pod(
 
 
 def _outdated(pod: Mapping[str, Any], runs: Mapping[str, ContainerRun]) -> set[str]:
-    """The names of the containers whose image was edited before they had ended for good."""
+    """Return the names of the containers whose image was edited, except for those that are reported as terminated."""
     spec, status = pod["spec"], pod.get("status") or {}
     images = {each["name"]: each.get("image") for each in (*(spec.get("initContainers") or ()), *spec["containers"])}
     reported = (*(status.get(INIT) or ()), *(status.get("containerStatuses") or ()))
@@ -92,7 +99,7 @@ def _outdated(pod: Mapping[str, Any], runs: Mapping[str, ContainerRun]) -> set[s
 
 
 def _is_done(spec: Mapping[str, Any], runs: Mapping[str, ContainerRun]) -> bool:
-    """Whether no container has to run any more, apart from sidecars."""
+    """Return whether all containers other than sidecars have finished or will never be started."""
     policy, sidecars = spec.get("restartPolicy", "Always"), sidecars_of(spec)
     for container in spec.get("initContainers") or ():
         run = runs.get(container["name"])
@@ -103,6 +110,6 @@ def _is_done(spec: Mapping[str, Any], runs: Mapping[str, ContainerRun]) -> bool:
 
 
 def _keep_phase(phase: str, status: Json, spec: Mapping[str, Any], now: float) -> Json:
-    """The status of a pod that keeps its phase until its last process has ended."""
+    """Return the status of a stopping pod. The phase does not become Succeeded or Failed while a process is alive."""
     found = summary(status, spec, now)
     return {**found, "phase": phase} if is_finished(found) else found

@@ -50,7 +50,7 @@ class ProbeTarget:
 
 
 class Prober:
-    """The reconciler that tries the probes that are due. `processes_of` returns what runs for a pod, or None."""
+    """The reconciler that runs the probes that are due. `processes_of` returns the processes of a pod, or None."""
 
     def __init__(
         self, pods: Lister, processes_of: Callable[[ObjectKey], PodProcesses | None], recorder: EventRecorder
@@ -61,7 +61,7 @@ class Prober:
         self._tallies: dict[ObjectKey, dict[tuple[str, int, str], ProbeResults]] = {}
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
-        """Try the due probes of one pod, and report what they decide."""
+        """Run the probes of one pod that are due, and act on their results."""
         before = self._tallies.pop(key, {})
         after = {target.identity: self._tally(target, before.get(target.identity)) for target in self._targets(key)}
         if not after:
@@ -70,7 +70,7 @@ class Prober:
         return Result(requeue_after=max(0.0, min(tally.due for tally in after.values()) - time.time()))
 
     def _targets(self, key: ObjectKey) -> list[ProbeTarget]:
-        """What needs probes now. Nothing does in a deleted pod."""
+        """Return the probes that are currently active for a pod. A pod that is being deleted is not probed."""
         processes = self._processes_of(key)
         pod = self._pods.get(key)
         if pod is None:
@@ -87,7 +87,7 @@ class Prober:
         ]
 
     def _tally(self, probed: ProbeTarget, tally: ProbeResults | None) -> ProbeResults:
-        """Try a probe if it is due, and return its new tally."""
+        """Run a probe if it is due, and return its updated results."""
         probe, run, processes = probed.probe, probed.run, probed.processes
         tally = tally or first(probe, run)
         if tally.due > time.time():
@@ -116,7 +116,7 @@ class Prober:
 
 
 def attempt(probe: Mapping[str, Any], container: Mapping[str, Any], address: str, launch: Path) -> str:
-    """Try a probe once. Returns the reason of a failure, or an empty text."""
+    """Run a probe once. Return the reason for its failure, or an empty string if it succeeded."""
     seconds = float(probe.get("timeoutSeconds", 1))
     try:
         if "exec" in probe:

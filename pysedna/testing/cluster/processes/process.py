@@ -1,4 +1,4 @@
-"""The node's end of a shim, which runs one container."""
+"""Starts and controls a shim, which is the helper process that runs one container."""
 
 from __future__ import annotations
 
@@ -24,9 +24,11 @@ _MESSAGE_LIMIT = 4096  # bytes, as in a kubelet
 class Process:
     """One run of a container.
 
-    `launch` describes it (see `launching`), and is written to `file` for `kubectl exec` and probes. `report` is called
-    with changes to its `ContainerRun` when it has started and when it has ended, on a thread of this object.
-    Raises OSError if no process can be started, or the disk is full.
+    :param launch: describes how to start the container; see the `launching` module.
+    :param file: the file to which `launch` is written, for use by `kubectl exec` and probes.
+    :param report: called with the changed fields of the `ContainerRun` when the container starts and when it ends. The
+        calls come from a background thread.
+    :raises OSError: if the process cannot be started, or the disk is full.
     """
 
     def __init__(self, launch: Mapping[str, Any], file: Path, report: Callable[[Mapping[str, Any]], None]) -> None:
@@ -47,7 +49,10 @@ class Process:
         self._send(json.dumps(launch))
 
     def stop(self, grace: float) -> None:
-        """Send SIGTERM, and SIGKILL after `grace` seconds. Does not wait. Further calls can only shorten the time."""
+        """Send SIGTERM now and SIGKILL after `grace` seconds, without waiting.
+
+        A further call has no effect unless its grace period is shorter.
+        """
         with self._lock:
             if grace >= self._grace:
                 return
@@ -61,7 +66,7 @@ class Process:
         self._thread.join()
 
     def wait(self, timeout: float) -> bool:
-        """Wait until all processes have ended. False if that takes longer than `timeout` seconds."""
+        """Wait until all processes have ended. Return False if this takes longer than `timeout` seconds."""
         self._thread.join(timeout)
         return not self._thread.is_alive()
 
@@ -75,7 +80,7 @@ class Process:
             self._input.flush()
 
     def _listen(self) -> None:
-        end: dict[str, Any] = {"exit_code": _KILLED}  # if the shim is killed
+        end: dict[str, Any] = {"exit_code": _KILLED}  # the result if the shim is killed before it reports an exit code
         with self._shim:
             for line in cast(IO[str], self._shim.stdout):
                 message = json.loads(line)

@@ -1,4 +1,4 @@
-"""Services on one machine: each has its own loopback address, from which connections are relayed to its pods."""
+"""Implements Services on one machine. A relay listens on each Service's loopback address and forwards to its pods."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from informers.kinds import POD, SERVICE
 from pysedna.controller import Context, EventRecorder, Manager, Watch
 from pysedna.testing.cluster.processes.services import Address, host_names, hosts_file, targets, variables
 
-_MAX_CONNECTIONS = 256  # per port of a Service. As with kube-proxy, timeouts are up to the pod.
+_MAX_CONNECTIONS = 256  # the limit for each Service port. As with kube-proxy, timeouts are left to the pod.
 
 
 class Services:
@@ -28,22 +28,22 @@ class Services:
         self._hosts_files: dict[Path, Mapping[str, Any]] = {}
 
     def names(self, namespace: str) -> dict[str, str]:
-        """The address of each name of a Service."""
+        """Return a mapping from Service host names to addresses, as seen by a pod in the given namespace."""
         return host_names(self._services.list(), namespace)
 
     def variables(self, namespace: str) -> dict[str, str]:
-        """The environment variables for the Services of a namespace."""
+        """Return the environment variables for the Services of a namespace."""
         return variables(self._services.list(namespace=namespace))
 
     def write_hosts_file(self, pod: Mapping[str, Any], path: Path) -> None:
-        """Write the /etc/hosts of a pod, and keep it up to date until it is deleted."""
+        """Write the /etc/hosts file of a pod, and keep the file up to date until it is deleted."""
         with self._lock:
             self._hosts_files[path] = pod
             path.touch(mode=0o600)
             self._update(path)
 
     def update_hosts_files(self) -> None:
-        """Write the present Services into all files."""
+        """Rewrite the /etc/hosts files of all pods with the current Services."""
         with self._lock:
             self._hosts_files = {path: pod for path, pod in self._hosts_files.items() if path.exists()}
             for path in self._hosts_files:
@@ -52,7 +52,7 @@ class Services:
     def _update(self, path: Path) -> None:
         content = hosts_file(self._hosts_files[path], self._services.list()).encode()
         with suppress(FileNotFoundError), open(path, "r+b", buffering=0) as file:
-            if file.read() != content:  # in place, because the file is mounted into running containers
+            if file.read() != content:  # overwrite in place, because the file is bind-mounted into running containers
                 os.pwrite(file.fileno(), content, 0)
                 os.ftruncate(file.fileno(), len(content))
 
@@ -71,24 +71,24 @@ class Relay:
         self._turns = itertools.count()
 
     def services_of(self, pod: Object) -> Iterable[ObjectKey]:
-        """The keys of the Services that may select a pod."""
+        """Return the keys of the Services that may select a pod."""
         return [service.key for service in self._services.list(namespace=pod.key.namespace)]
 
     async def reconcile(self, key: ObjectKey, context: Context) -> None:
-        """Listen where the Service has ready pods, and nowhere else."""
+        """Listen on the Service's ports that have ready pods, and stop listening on its other ports."""
         before = self._targets.pop(key, {})
         service = self._services.get(key)
         if service is None:
-            wanted = {}
+            desired = {}
         else:
-            wanted = self._targets[key] = targets(service, self._pods.list(namespace=key.namespace))
+            desired = self._targets[key] = targets(service, self._pods.list(namespace=key.namespace))
         self._service_info.update_hosts_files()
-        for address in before.keys() - wanted.keys():
+        for address in before.keys() - desired.keys():
             if server := self._servers.pop(address, None):
                 server.cancel()
         if service is None:
             return
-        for address in wanted.keys() - self._servers.keys():
+        for address in desired.keys() - self._servers.keys():
             try:
                 self._servers[address] = await self._listen(key, address)
             except OSError as error:
@@ -141,7 +141,7 @@ async def _relay(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, cho
         with closing(requests):
             await asyncio.gather(_copy(reader, requests), _copy(answers, writer))
         return
-    writer.transport.abort()  # to the client, the connection was reset
+    writer.transport.abort()  # no pod accepted the connection, so the client sees a connection reset
 
 
 async def _copy(source: asyncio.StreamReader, target: asyncio.StreamWriter) -> None:
@@ -157,8 +157,9 @@ async def _copy(source: asyncio.StreamReader, target: asyncio.StreamWriter) -> N
 async def _stop_listening(listener: asyncio.Server) -> None:
     """Close the sockets that `listener` listens on. Accepted connections stay open.
 
-    `Server.close` alone loses a connection that was accepted just before: asyncio creates its transport in the next
-    iteration of the event loop, which fails if the server is closed by then, and nothing closes the socket.
+    Calling only `Server.close` would leak a connection that was accepted just before. asyncio creates the connection's
+    transport in the next iteration of the event loop. This fails if the server is closed by then, and nothing closes
+    the socket.
     """
     for socket in listener.sockets:
         asyncio.get_running_loop().remove_reader(socket.fileno())

@@ -1,4 +1,4 @@
-"""Runs the pods of process nodes: does what `pods.sync_pod` decides, and writes their statuses."""
+"""Runs the pods of process nodes by carrying out the decisions of `pods.sync_pod` and writing the pod statuses."""
 
 from __future__ import annotations
 
@@ -23,13 +23,14 @@ from pysedna.testing.cluster.processes.runs import REFUSED, ContainerRun, run_fr
 from pysedna.testing.cluster.statuses import write_pod_status
 
 _SOON = 0.05
-_STOP_SECONDS = 2.0  # for all pods, when the cluster stops
+_STOP_SECONDS = 2.0  # the grace period of all pods when the cluster stops
 
 
 class ProcessRunner:
-    """The reconciler of pods, and the runnable that ends their processes with the manager.
+    """Reconciles the pods of process nodes. As a runnable, it also ends their processes when the manager stops.
 
-    `nodes`: the address of each node. `on_change` is called with the key of a pod when a container starts or ends.
+    `nodes` maps each node's name to its address. The attribute `on_change` is called with the key of a pod when one of
+    the pod's containers starts or ends.
     """
 
     name = "process-runner"
@@ -55,12 +56,12 @@ class ProcessRunner:
         self.on_change = _ignore
 
     def concerns(self, event: Event) -> bool:
-        """Predicate: whether the pod is bound to one of the nodes."""
+        """Return whether the event is about a pod that is bound to one of the process nodes."""
         obj = event.new if event.new is not None else event.old
         return obj is not None and obj["spec"].get("nodeName") in self._nodes
 
     def run(self, stop: threading.Event) -> None:
-        """Remove what earlier runs of the cluster have left. Then wait for `stop`, and end all processes."""
+        """Remove the files of pods that no longer exist. Then wait for `stop`, and end all processes."""
         self._remove_old_files()
         stop.wait()
         with self._lock:
@@ -75,7 +76,7 @@ class ProcessRunner:
             process.kill()
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
-        """Start and end what is due for one pod, and write its status."""
+        """Start and stop the containers of one pod as needed, and write the pod's status."""
         pod = self._pods.get(key)
         if pod is None:
             self._forget(key)
@@ -98,7 +99,7 @@ class ProcessRunner:
         return None if step.wake is None else Result(requeue_after=max(0.0, step.wake - time.time()))
 
     def processes_of(self, key: ObjectKey) -> PodProcesses | None:
-        """What runs for a pod; None if nothing does."""
+        """Return the processes of a pod, or None if this runner does not track the pod."""
         with self._lock:
             return self._known.get(key)
 
@@ -130,7 +131,10 @@ class ProcessRunner:
             known.record(name, replace(run, ended=time.time(), reason=REFUSED, message=str(error)))
 
     def _adopt(self, pod: Object) -> PodProcesses | None:
-        """The processes of this pod; None if the node is stopping."""
+        """Return the processes of a pod, and start tracking the pod if it is new.
+
+        For a new pod, return None if the node is stopping.
+        """
         known = self.processes_of(pod.key)
         if known is not None and known.uid != pod.uid:  # the pod was deleted by force, and created again
             self._forget(pod.key)
@@ -160,9 +164,8 @@ class ProcessRunner:
 
     def _remove_old_files(self) -> None:
         """Delete the directories of pods that no longer exist."""
-        directories = [
-            *self._layout.pods.glob("*")
-        ]  # first, so that it has no directories of pods that are created now
+        # List the directories before the pods, so that a pod that is created in between does not lose its directory.
+        directories = [*self._layout.pods.glob("*")]
         present = {pod.uid for pod in self._pods.list()}
         for directory in directories:
             if directory.name not in present:
@@ -181,4 +184,4 @@ def _grace_of(pod: Object) -> float:
 
 
 def _ignore(key: ObjectKey) -> None:
-    """Until the controllers are there that need to know."""
+    """Do nothing. This is the default for `on_change` until the controllers to notify have been created."""

@@ -1,7 +1,7 @@
-"""The runs of a container: its status, and when it is restarted. Pure functions.
+"""Pure functions that derive a container's status from its latest run, and decide when to restart the container.
 
-A `ContainerRun` is what the node knows about the latest run of a container. The node replaces it when the process
-starts or exits; `advance` derives the status from it, and says when to start the next one.
+A `ContainerRun` holds what the node knows about the latest run of a container. The node replaces this object when the
+process starts or exits. `advance` derives the container's status from it, and says when to start the next run.
 """
 
 from __future__ import annotations
@@ -16,16 +16,21 @@ from pysedna.controller import rfc3339
 from pysedna.testing.cluster.nodes.container_status import restart_delay, restarts, terminated_state
 
 REFUSED = "CreateContainerConfigError"
-LOST = 137  # 128 + SIGKILL: a container whose exit was not seen
+LOST = 137  # 128 + SIGKILL, the exit code that we report if the node did not see the container exit
 _RETRY_SECONDS = 2.0
 
 
 @dataclass(frozen=True, slots=True)
 class ContainerRun:
-    """One run of a container. Times are seconds since 1970, None if it has not happened yet.
+    """One run of a container.
 
-    `restarts` counts the runs before it, `crashes` those that followed each other quickly. `reason` and `message`: why
-    it ended, if that was not an ordinary exit. `has_started`, `ready`: the results of the startup and readiness probes.
+    :param restarts: the number of earlier runs.
+    :param crashes: the number of earlier runs that ended in quick succession.
+    :param started: the Unix time at which the process started, or None if it has not started.
+    :param ended: the Unix time at which the run ended, or None if it has not ended.
+    :param reason: the reason why the run ended, if it was not an ordinary exit. `message` gives the details.
+    :param has_started: the result of the startup probe.
+    :param ready: the result of the readiness probe.
     """
 
     restarts: int = 0
@@ -38,7 +43,7 @@ class ContainerRun:
     message: str = ""
     has_started: bool = True
     ready: bool = True
-    image: str | None = None  # known once this node has started it
+    image: str | None = None  # None until this node has started the run
 
     @property
     def alive(self) -> bool:
@@ -46,7 +51,7 @@ class ContainerRun:
 
     @property
     def exited(self) -> bool:
-        """Whether it has ended, and was not refused."""
+        """Whether the run has ended. This is false if the container could not be created at all."""
         return self.ended is not None and self.reason != REFUSED
 
     @property
@@ -56,7 +61,7 @@ class ContainerRun:
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """The status of a container, the run to start now, and when to look again."""
+    """The result of `advance`: the container's status, the run to start now, and when to call `advance` again."""
 
     status: Json
     start: ContainerRun | None = None
@@ -68,7 +73,8 @@ def advance(
 ) -> Step:
     """Derive the status of a container from its latest run.
 
-    `restart`: its restart policy. `backoff`: the shortest and the longest delay of a restart, apart from the first.
+    :param restart: the container's restart policy.
+    :param backoff: the minimum and maximum delay before a restart, in seconds. The first restart has no delay.
     """
     if run is None:
         return Step(status, start=ContainerRun())
@@ -92,7 +98,7 @@ def advance(
 
 
 def run_from_status(status: Mapping[str, Any], now: float) -> ContainerRun | None:
-    """The latest run of a container according to its status, for a node that was restarted. None: it never ran."""
+    """Reconstruct a container's latest run from its status after a node restart. Return None if it never ran."""
     restarts, last, state = status["restartCount"], status.get("lastState") or {}, status["state"]
     if "running" in state:
         started = unix_time(state["running"].get("startedAt"), now)
@@ -108,12 +114,12 @@ def run_from_status(status: Mapping[str, Any], now: float) -> ContainerRun | Non
 
 
 def with_probes(run: ContainerRun, container: Mapping[str, Any]) -> ContainerRun:
-    """A run that is about to start: what is probed has to succeed first."""
+    """Return the run marked as not started if it has a startup probe, and as not ready if it has a readiness probe."""
     return replace(run, has_started="startupProbe" not in container, ready="readinessProbe" not in container)
 
 
 def _state(run: ContainerRun, status: Json, uid: str) -> Json:
-    """The status that describes a run."""
+    """Return the container status that describes a run."""
     running = run.started is not None and run.ended is None
     result = {
         **status,

@@ -11,7 +11,7 @@ Address = tuple[str, int]
 
 
 def host_names(services: Iterable[Object], namespace: str) -> dict[str, str]:
-    """The address of each name under which a pod of this namespace reaches a Service."""
+    """Return a mapping from Service host names to addresses, as seen by a pod in the given namespace."""
     found: dict[str, str] = {}
     for service in services:
         address = _address(service)
@@ -23,7 +23,7 @@ def host_names(services: Iterable[Object], namespace: str) -> dict[str, str]:
 
 
 def hosts_file(pod: Mapping[str, Any], services: Iterable[Object]) -> str:
-    """The content of the /etc/hosts of a pod."""
+    """Return the content of a pod's /etc/hosts file."""
     lines = ["127.0.0.1 localhost", "::1 localhost", f"{pod['status']['podIP']} {hostname(pod)}"]
     lines += [f"{alias['ip']} {' '.join(alias['hostnames'])}" for alias in pod["spec"].get("hostAliases") or ()]
     names = host_names(services, pod["metadata"]["namespace"])
@@ -31,14 +31,14 @@ def hosts_file(pod: Mapping[str, Any], services: Iterable[Object]) -> str:
 
 
 def hostname(pod: Mapping[str, Any]) -> str:
-    """The name that a pod has for itself."""
+    """Return the host name of a pod."""
     spec = pod["spec"]
     own = spec["nodeName"] if spec.get("hostNetwork") else spec.get("hostname") or pod["metadata"]["name"]
     return str(own)[:63]
 
 
 def variables(services: Iterable[Object]) -> dict[str, str]:
-    """`NAME_SERVICE_HOST` and `NAME_SERVICE_PORT` of the Services of a pod's namespace."""
+    """Return the variables `NAME_SERVICE_HOST` and `NAME_SERVICE_PORT` for each of the given Services."""
     found: dict[str, str] = {}
     for service in services:
         address, ports = _address(service), service["spec"].get("ports") or ()
@@ -49,7 +49,7 @@ def variables(services: Iterable[Object]) -> dict[str, str]:
 
 
 def targets(service: Object, pods: Iterable[Object]) -> dict[Address, list[Address]]:
-    """The addresses on which a Service listens, each with those of the ready pods behind it."""
+    """Return a mapping from each TCP address of a Service to the addresses of the ready pods behind it."""
     found: dict[Address, list[Address]] = {}
     selected = [pod for pod in pods if _selects(service, pod) and _is_ready(pod)]
     for port in service["spec"].get("ports") or ():

@@ -1,4 +1,4 @@
-"""Which directory of this machine is behind each volume of a pod, and what is in it. Pure functions."""
+"""Pure functions that determine the directory on this machine for each volume of a pod, and the files it contains."""
 
 from __future__ import annotations
 
@@ -17,10 +17,11 @@ _HOST_PATH_TYPES = ("", "DirectoryOrCreate", "Directory", "FileOrCreate", "File"
 
 @dataclass(frozen=True, slots=True)
 class Volume:
-    """A directory or file of this machine.
+    """The directory or file on this machine that backs a volume.
 
-    `files`: its content and the mode of each file, if the node writes it; the container can only read such a volume.
-    `host_path`: the path and type of a hostPath.
+    :param files: the content and mode of each file, if the node writes the volume's files. Such a volume is read-only
+        for the container.
+    :param host_path: the `path` and `type` from the pod spec, if the volume is a hostPath volume.
     """
 
     path: Path
@@ -30,7 +31,7 @@ class Volume:
 
 @dataclass(frozen=True, slots=True)
 class Mount:
-    """A volume, or the part `sub_path` of it, at the path `target` of a container."""
+    """A mount of a volume, or of its `sub_path`, at the path `target` inside a container."""
 
     volume: Volume
     sub_path: str
@@ -43,12 +44,12 @@ class Mount:
 
 
 def volumes(pod: JsonView, layout: Layout, read: Read) -> dict[str, Volume]:
-    """The volumes of a pod by name. Raises CreateContainerError."""
+    """Return the volumes of a pod by name. Raises CreateContainerError."""
     return {volume["name"]: _volume(volume, pod, layout, read) for volume in pod["spec"].get("volumes") or ()}
 
 
 def mounts(container: JsonView, found: Mapping[str, Volume], environment: Mapping[str, str]) -> list[Mount]:
-    """The mounts of a container. Raises CreateContainerError."""
+    """Return the mounts of a container. Raises CreateContainerError."""
     result = []
     for mount in container.get("volumeMounts") or ():
         if mount["name"] not in found:
@@ -86,7 +87,7 @@ def _volume(volume: JsonView, pod: JsonView, layout: Layout, read: Read) -> Volu
 
 
 def _check_inside(volume: str, what: str, path: str) -> None:
-    """Raise CreateContainerError if a path leaves its volume."""
+    """Raise CreateContainerError if a path could point outside its volume."""
     if os.path.isabs(path) or ".." in Path(path).parts:
         raise CreateContainerError(f"volume {volume}: {what} must be relative and without '..', got {path}")
 
@@ -94,7 +95,7 @@ def _check_inside(volume: str, what: str, path: str) -> None:
 def _files(
     name: str, kind: str, source: JsonView, pod: JsonView, read: Read
 ) -> Iterator[tuple[str, tuple[bytes, int]]]:
-    """The path, content and mode of each file of a source."""
+    """Yield the path, content and mode of each file of a configMap, secret or downwardAPI volume source."""
     default = source.get("defaultMode") or 0o644
     if kind == "downwardAPI":
         for item in source.get("items") or ():

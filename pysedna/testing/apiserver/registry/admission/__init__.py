@@ -1,1 +1,1 @@
-"""Admission webhooks: their configurations, which of them are asked about a write, and what their answers mean."""
+"""Admission webhooks: validates their configurations, selects and calls them for a write, and reads their responses."""

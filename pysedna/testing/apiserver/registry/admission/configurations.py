@@ -31,7 +31,7 @@ _OPERATIONS = ["*", "CONNECT", "CREATE", "DELETE", "UPDATE"]
 
 
 def preparer(resource: ResourceType) -> Callable[[Json, Json | None, str | None], Json]:
-    """Return the store's hook `prepare` for one of the two kinds."""
+    """Return the store's `prepare` hook for MutatingWebhookConfigurations or ValidatingWebhookConfigurations."""
     defaults = _DEFAULTS if resource.kind.startswith("Validating") else {**_DEFAULTS, "reinvocationPolicy": "Never"}
 
     def prepare(configuration: Json, old: Json | None, subresource: str | None) -> Json:
@@ -50,7 +50,7 @@ def preparer(resource: ResourceType) -> Callable[[Json, Json | None, str | None]
 
 
 def _complete(webhook: Json) -> Json:
-    """Return a webhook with the defaults inside of its rules and its Service."""
+    """Return a webhook with default values set in its rules and in its Service reference."""
     complete = dict(webhook)
     if webhook.get("rules"):
         complete["rules"] = [{**rule, "scope": rule.get("scope") or "*"} for rule in webhook["rules"]]

@@ -1,4 +1,4 @@
-"""Decides whether a webhook is asked about a request: by its rules, its selectors and its CEL match conditions."""
+"""Decides whether a webhook is called for a request, based on its rules, its selectors and its CEL match conditions."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ _EXPRESSIONS = Expressions("object", "oldObject", "request")
 def wanted_version(
     webhook: Json, request: Request, versions: Iterable[str], namespace_labels: dict[str, str]
 ) -> str | None:
-    """Return the API version in which a webhook gets a request, or None if it is not asked.
+    """Return the API version in which to send a request to a webhook, or None if the webhook does not match it.
 
-    `versions`: all served versions of the resource. A webhook with the match policy Equivalent is also asked if its
-    rules name another version than the request.
+    `versions` lists all served versions of the resource. A webhook with the match policy Equivalent is also called if
+    its rules name one of these versions other than the version of the request.
     """
     in_namespace = request.namespace or request.resource.resource == "namespaces"
     if in_namespace and not LabelSelector.from_dict(webhook["namespaceSelector"]).matches(namespace_labels):
@@ -43,7 +43,7 @@ def wanted_version(
 
 
 def _matches(rule: Json, request: Request) -> bool:
-    """Whether a rule matches a request, apart from its version."""
+    """Return whether a rule matches a request, ignoring the API version."""
     resource, subresource = request.resource.resource, request.subresource
     namespaced = bool(request.namespace) and (request.resource.group, resource) != ("", "namespaces")
     return (
@@ -62,7 +62,7 @@ def _names(items: Iterable[str], value: str) -> bool:
 
 
 def condition_problems(conditions: list[Json], path: str) -> Iterator[FieldError]:
-    """Yield what is wrong with the match conditions of one webhook."""
+    """Yield the validation errors in the match conditions of one webhook."""
     if len(conditions) > _LIMIT:
         text = f"Too many: {len(conditions)}: must have at most {_LIMIT} items"
         yield FieldError(path, text, "FieldValueTooMany")
@@ -84,9 +84,10 @@ def condition_problems(conditions: list[Json], path: str) -> Iterator[FieldError
 
 
 def conditions_match(conditions: list[Json], request: Json) -> bool:
-    """Whether no condition is false for the request in an AdmissionReview.
+    """Return whether none of the match conditions evaluates to false for the request in an AdmissionReview.
 
-    Raises ValueError if a condition cannot be evaluated, for example because a field is missing, and none is false.
+    Raises ValueError if no condition is false but some condition cannot be evaluated, for example because a field is
+    missing.
     """
     # Kubernetes leaves out empty fields, so an expression must check with `has` whether there is a subresource.
     seen = {

@@ -1,4 +1,4 @@
-"""Reads the answers of webhooks, with the errors of a real API server."""
+"""Parses the responses of webhooks. Denials and invalid responses cause the same errors as in a real API server."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ _REVIEW = "admission.k8s.io/v1, Kind=AdmissionReview"
 
 
 class CallError(Exception):
-    """A webhook could not be asked, or its answer is invalid. The failure policy decides what happens."""
+    """A webhook could not be called, or its response is invalid. The webhook's failure policy decides what happens."""
 
 
 @dataclass(frozen=True, slots=True)
 class AdmissionResponse:
-    """The response of a webhook. `error` is set if it denied the request."""
+    """The response of a webhook. `error` is set if the webhook denied the request."""
 
     error: ApiError | None = None
     patch: list[Json] = field(default_factory=list)
@@ -47,7 +47,7 @@ class _Review(msgspec.Struct, rename="camel"):
 
 
 def read(name: str, uid: str, body: bytes, *, mutating: bool) -> AdmissionResponse:
-    """Read the answer of the webhook `name` to the review `uid`. Raises CallError."""
+    """Parse the response of the webhook `name` to the AdmissionReview `uid`. Raises CallError if it is invalid."""
     try:
         return _verdict(name, uid, msgspec.json.decode(body, type=_Review), mutating=mutating)
     except (ValueError, RecursionError) as error:
@@ -84,5 +84,5 @@ def _denial(name: str, status: _Status) -> ApiError:
 
 
 def internal_error(problem: object) -> InternalError:
-    """The 500 with which an API server reports an unexpected error."""
+    """Return the 500 error with which an API server reports an unexpected failure."""
     return InternalError(f"Internal error occurred: {problem}", details={"causes": [{"message": str(problem)}]})

@@ -1,7 +1,7 @@
-"""Asks webhooks about a write: first those that may change the object, one after the other, then the validating ones.
+"""Calls the admission webhooks for a write: first the mutating webhooks one by one, then the validating webhooks.
 
-Other writes happen in the meantime. `pysedna.testing.apiserver.registry.writes` checks afterwards whether the object
-has changed.
+Other writes can happen while the webhooks are being called. `pysedna.testing.apiserver.registry.writes` therefore
+checks afterwards whether the object has changed.
 """
 
 from __future__ import annotations
@@ -30,15 +30,16 @@ _log = logging.getLogger(__name__)
 
 
 def has_webhooks(store: Store, resource: ResourceType) -> bool:
-    """Whether webhooks may have to be asked about a resource. Their own configurations are exempt."""
+    """Return whether writes to a resource may need webhook calls. Webhook configurations themselves are exempt."""
     return resource.group != GROUP and bool(store.count(_MUTATING) or store.count(_VALIDATING))
 
 
 class Review:
-    """The webhooks' part in one request.
+    """Calls the admission webhooks for one request.
 
-    `request` describes it without its objects. `versions`: all served versions of the resource. What webhooks warn of
-    is added to `warnings`.
+    :param request: the admission request, without its object and old object
+    :param versions: all served versions of the resource
+    :param warnings: the list to which the warnings from webhooks are appended
     """
 
     def __init__(self, store: Store, call: Call, request: Request, versions: list[str], warnings: list[str]) -> None:
@@ -49,9 +50,10 @@ class Review:
         self._warnings = warnings
 
     async def mutate(self, new: Json, old: Json | None, complete: Complete) -> Json:
-        """Return the object as the mutating webhooks want it. `complete` checks a patched object and adds defaults.
+        """Return the object with the patches of the mutating webhooks applied.
 
-        If one changes the object, earlier ones with the reinvocation policy IfNeeded are asked once more.
+        `complete` is called after each patch, to check the patched object and add its defaults. If a webhook changes
+        the object, the earlier webhooks that have the reinvocation policy IfNeeded are called once more.
         """
         again: set[str] = set()
         asked: set[str] = set()
@@ -63,9 +65,9 @@ class Review:
                 verdict = await self._send(webhook, new, old, mutating=True)
                 if verdict is None:
                     continue
-                wanted = apply_patch(new, verdict.patch, complete) if verdict.patch else new
-                if not same(new, wanted):
-                    new, changed = wanted, True
+                patched = apply_patch(new, verdict.patch, complete) if verdict.patch else new
+                if not same(new, patched):
+                    new, changed = patched, True
                     again, asked = again | asked, set()
                 if webhook["reinvocationPolicy"] == "IfNeeded":
                     asked.add(name)
@@ -74,7 +76,7 @@ class Review:
         return new
 
     async def validate_deletion(self, old: Json) -> None:
-        """Ask all webhooks about a deletion, which none of them can change."""
+        """Call the mutating and validating webhooks for a deletion. No webhook may return a patch."""
         for _, webhook in self._webhooks(_MUTATING):
             verdict = await self._send(webhook, None, old, mutating=True)
             if verdict is not None and verdict.patch:
@@ -85,14 +87,14 @@ class Review:
         await self.validate(None, old)
 
     async def validate(self, new: Json | None, old: Json | None) -> None:
-        """Ask all validating webhooks at once. Raises the error of the first one that denies the request."""
+        """Call all validating webhooks concurrently, and raise the error of the first webhook that denies the write."""
         calls = [self._send(webhook, new, old, mutating=False) for _, webhook in self._webhooks(_VALIDATING)]
         for outcome in await asyncio.gather(*calls, return_exceptions=True):
             if isinstance(outcome, BaseException):
                 raise outcome
 
     def _webhooks(self, kind: ResourceType) -> Iterator[tuple[str, Json]]:
-        """All webhooks with a unique name, in the order of their configurations' names."""
+        """Yield a unique name and the definition of each webhook, ordered by the name of its configuration."""
         for configuration in self._store.list(kind).items:
             for webhook in configuration.object.get("webhooks") or ():
                 yield f"{configuration.key.name}/{webhook['name']}", webhook
@@ -100,10 +102,14 @@ class Review:
     async def _send(
         self, webhook: Json, new: Json | None, old: Json | None, *, mutating: bool
     ) -> AdmissionResponse | None:
-        """Return the verdict of a webhook, or None if it is not asked or its failure is ignored. Raises ApiError."""
+        """Call a webhook, and return its response.
+
+        Returns None if the webhook does not match the request, or if the call fails and the failure policy is Ignore.
+        Raises ApiError if the webhook denies the request, or if a failure is not ignored.
+        """
         uid, name = str(uuid.uuid4()), webhook["name"]
         request = msgspec.structs.replace(self._request, uid=uid, object=new, old_object=old)
-        if not request.name and new is not None:  # generated since the request came
+        if not request.name and new is not None:  # the name may have been generated after the request arrived
             request = msgspec.structs.replace(request, name=new["metadata"].get("name", ""))
         version = wanted_version(webhook, request, self._versions, self._namespace_labels(request))
         if version is None:
@@ -133,7 +139,7 @@ class Review:
 
 
 def apply_patch(obj: Json, patch: list[Json], complete: Complete) -> Json:
-    """Return a changed copy of an object. Raises InternalError if the patch cannot be applied."""
+    """Return a copy of an object with a webhook's patch applied. Raises InternalError if the patch does not apply."""
     try:
         return complete(json_patch(patch, obj))
     except ApiError as error:
@@ -141,7 +147,10 @@ def apply_patch(obj: Json, patch: list[Json], complete: Complete) -> Json:
 
 
 def _conditions_met(webhook: Json, request: Json) -> bool:
-    """Whether the match conditions let a webhook be asked. Raises ForbiddenError if they cannot be evaluated."""
+    """Return whether the request satisfies a webhook's match conditions.
+
+    If the conditions cannot be evaluated, raise ForbiddenError, unless the webhook's failure policy is Ignore.
+    """
     try:
         return conditions_match(webhook["matchConditions"], request)
     except ValueError as error:
@@ -152,7 +161,7 @@ def _conditions_met(webhook: Json, request: Json) -> bool:
 
 
 def _body(request: Request, version: str) -> bytes:
-    """The AdmissionReview, with the objects in the version that the webhook wants."""
+    """Return the encoded AdmissionReview, with its objects in the API version that the webhook matched."""
     body = msgspec.to_builtins(request)
     body |= {
         "requestKind": body["kind"],
@@ -160,7 +169,8 @@ def _body(request: Request, version: str) -> bytes:
         "requestSubResource": request.subresource,
     }
     body["resource"] = {**body["resource"], "version": version}
-    if version != request.resource.version and request.kind.group == request.resource.group:  # not a Scale
+    # A Scale belongs to a different group than its resource, and keeps its own version.
+    if version != request.resource.version and request.kind.group == request.resource.group:
         body["kind"] = {**body["kind"], "version": version}
         for field in ("object", "oldObject"):
             if body[field] is not None:

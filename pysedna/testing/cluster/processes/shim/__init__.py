@@ -1,1 +1,4 @@
-"""The program that runs one container: `python -I -S .../shim`. It only uses the standard library, to start quickly."""
+"""The shim, which is the program that runs one container. It is started with `python -I -S .../shim`.
+
+The shim only uses the standard library, so that it starts quickly.
+"""

@@ -1,10 +1,14 @@
-"""Runs one container as a tree of processes, and ends all of them with it.
+"""Runs one container as a tree of processes, and kills all of the processes when the container ends.
 
-The first line on standard input is the launch as JSON, later ones are `stop SECONDS`. The end of standard input means
-that the node has died, and kills the container. On standard output, `{"started": TIME}` or `{"error": TEXT}` and
-`{"exit_code": N, "out_of_memory": BOOL}` tell the node what happened.
+The first line on standard input is the *launch*, a JSON object that describes how to start the container. Later lines
+have the form `stop SECONDS`. If standard input is closed, the shim assumes that the node has died and kills the
+container.
 
-`exec FILE tty|- COMMAND...` runs another command next to a container, with the launch from a file.
+The shim reports to the node on standard output. It first writes `{"started": TIME}` or `{"error": TEXT}`. When the
+container has ended, it writes `{"exit_code": N, "out_of_memory": BOOL}`.
+
+With the arguments `exec FILE tty|- COMMAND...`, the shim instead runs another command in the environment of a running
+container, and reads the container's launch from FILE.
 """
 
 from __future__ import annotations
@@ -26,14 +30,14 @@ if TYPE_CHECKING:
     from pysedna.testing.cluster.processes.shim.descendants import adopt, kill_all, memory_used
     from pysedna.testing.cluster.processes.shim.log import Log
     from pysedna.testing.cluster.processes.shim.pidfd import pidfd_open, pidfd_send_signal
-else:  # This directory is on the path. Importing the package would import the whole cluster.
+else:  # The shim's directory is on sys.path. Importing through the package would load the whole cluster.
     import spawn
     from addresses import Addresses
     from descendants import adopt, kill_all, memory_used
     from log import Log
     from pidfd import pidfd_open, pidfd_send_signal
 
-_MEMORY_CHECK_SECONDS = 0.5  # between two looks at the memory
+_MEMORY_CHECK_SECONDS = 0.5  # the interval between checks of the container's memory usage
 
 
 def main() -> None:
@@ -53,7 +57,10 @@ def main() -> None:
 
 
 def _supervise(container: spawn.Started, log: Log, addresses: Addresses, limit: int | None) -> tuple[int, bool]:
-    """Copy the output and obey the node. Returns the exit code, and whether the container used too much memory."""
+    """Copy the container's output to the log and handle the node's stop commands, until the container exits.
+
+    Return the exit code, and whether the container exceeded its memory limit.
+    """
     deadline, out_of_memory, next_check = None, False, time.monotonic()
     exited = pidfd_open(container.pid)
     poll = select.poll()
@@ -87,7 +94,10 @@ def _supervise(container: spawn.Started, log: Log, addresses: Addresses, limit: 
 
 
 def _read_line() -> str:
-    """The next line of standard input, unbuffered, so that `poll` sees what is left. "" at the end."""
+    """Return the next line of standard input, or "" at the end of the input.
+
+    The read is unbuffered, so that `poll` still reports any input that follows the line.
+    """
     line = b""
     while not line.endswith(b"\n") and (byte := os.read(0, 1)):
         line += byte

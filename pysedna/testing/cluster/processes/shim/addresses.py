@@ -1,11 +1,13 @@
-"""Gives a container its own address, without a network namespace.
+"""Gives a container its own IP address without using a network namespace.
 
-The kernel stops each `bind` and `connect`, and asks (seccomp user notification). The answer is to go on, after the
-address has been replaced with the pod's own where necessary:
+A seccomp filter makes the kernel pause each `bind` and `connect` call and send us a user notification, which the code
+calls a *question*. We rewrite the address in the caller's memory if necessary, and then let the call continue. The
+address is replaced with the pod's address in two cases:
 
-- in a `bind`, if it means all interfaces or one of the local network. So two pods can listen on the same port, and no
-  port of a pod is open to other machines. Port 0 stays as it is: such sockets often connect to other machines.
-- in a `connect` to localhost, if the pod listens on this port.
+- A `bind` is for all interfaces or for a non-loopback address. As a result, two pods can listen on the same port, and
+  other machines cannot reach a pod's ports. A `bind` to port 0 is not changed, because such sockets often connect to
+  other machines.
+- A `connect` goes to localhost, and the pod itself listens on the requested port.
 """
 
 from __future__ import annotations
@@ -20,10 +22,10 @@ from contextlib import suppress
 TYPE_CHECKING = False
 if TYPE_CHECKING or __package__:
     from pysedna.testing.cluster.processes.shim.pidfd import pidfd_open
-else:  # in the shim, this directory is on the path
+else:  # when this module runs inside the shim, the shim's directory is on sys.path
     from pidfd import pidfd_open
 
-# By machine: the numbers of bind, connect and seccomp, and the kernel's name for the architecture.
+# For each architecture: the system call numbers of bind, connect and seccomp, and the kernel's AUDIT_ARCH value.
 _SYSTEM_CALLS = {"x86_64": (49, 42, 317, 0xC000003E), "aarch64": (200, 203, 277, 0xC00000B7)}
 _PIDFD_GETFD = 438
 _LOCALHOST, _LOCALHOST_6 = b"\x7f\0\0\1", b"\0" * 15 + b"\1"
@@ -34,13 +36,16 @@ _ASK, _ALLOW = 0x7FC00000, 0x7FFF0000
 
 
 def intercept_calls() -> int | None:
-    """Let the kernel ask about the calls of this process and its children. Returns where; None if it cannot."""
+    """Install a seccomp filter that intercepts `bind` and `connect` in this process and its children.
+
+    Return the file descriptor that receives the notifications, or None if the filter cannot be installed.
+    """
     if os.uname().machine not in _SYSTEM_CALLS:
         return None
     bind, connect, seccomp, architecture = _SYSTEM_CALLS[os.uname().machine]
     steps = [
         (0x20, 0, 0, 4),  # load the architecture
-        (0x15, 0, 3, architecture),  # if it is another one, allow the call
+        (0x15, 0, 3, architecture),  # if the call is for a different architecture, allow it
         (0x20, 0, 0, 0),  # load the number of the call
         (0x15, 2, 0, bind),
         (0x15, 1, 0, connect),
@@ -56,9 +61,10 @@ def intercept_calls() -> int | None:
 
 
 class Addresses:
-    """Answers the questions of the kernel at `listener`.
+    """Answers the seccomp notifications that arrive on the file descriptor `listener`.
 
-    `own`: the IPv4 address of the pod. `ports`: a directory that has a file for each port on which the pod listens.
+    :param own: the IPv4 address of the pod.
+    :param ports: a directory that has a file for each port on which the pod listens.
     """
 
     def __init__(self, listener: int | None, own: str, ports: str) -> None:
@@ -67,7 +73,7 @@ class Addresses:
         self._ports = ports
 
     def answer(self) -> bool:
-        """Answer one question. False if no process is left that could ask."""
+        """Answer one seccomp notification. Return False if no process is left that could cause a notification."""
         question = bytearray(80)
         try:
             fcntl.ioctl(self.listener, _RECEIVE, question)
@@ -88,7 +94,7 @@ class Addresses:
         return True
 
     def _change(self, call: int, address: bytes, thread: int, descriptor: int) -> tuple[int, bytes]:
-        """What to write into the `sockaddr` of a call, and at which offset."""
+        """Return the offset and the bytes to write into the `sockaddr` of a `bind` or `connect` call."""
         (family,), port = struct.unpack_from("H", address), int.from_bytes(address[2:4], "big")
         file = os.path.join(self._ports, str(port))
         if call != _SYSTEM_CALLS[os.uname().machine][0]:
@@ -96,7 +102,8 @@ class Addresses:
             return (4, self._own) if own else (0, b"")
         offset, change = replacement(address, self._own)
         if change and family == _socket.AF_INET6 and _is_ipv6_only(thread, descriptor):
-            # Such a socket accompanies one for IPv4, and cannot have its address. Any free port does no harm.
+            # An IPv6-only socket cannot bind to the pod's IPv4 address. The program normally has a separate IPv4 socket
+            # as well, so it is harmless to bind this socket to any free port on ::1.
             return 2, b"\0" * 6 + _LOCALHOST_6
         if change:
             os.close(os.open(file, os.O_CREAT, 0o600))
@@ -104,7 +111,7 @@ class Addresses:
 
 
 def _is_ipv6_only(thread: int, descriptor: int) -> bool:
-    """Whether a socket of another process cannot have an IPv4 address."""
+    """Return whether a socket of another process has IPV6_V6ONLY set, so that it cannot use an IPv4 address."""
     with open(f"/proc/{thread}/status") as file:
         process = next(int(line.split()[1]) for line in file if line.startswith("Tgid:"))
     handle = pidfd_open(process)
@@ -120,7 +127,7 @@ def _is_ipv6_only(thread: int, descriptor: int) -> bool:
 
 
 def replacement(address: bytes, own: bytes) -> tuple[int, bytes]:
-    """What to write into the `sockaddr` of a `bind`, and at which offset."""
+    """Return the offset and the bytes to write into the `sockaddr` of a `bind` call. Empty bytes mean no change."""
     (family,) = struct.unpack_from("H", address)
     if address[2:4] != b"\0\0":
         if family == _socket.AF_INET and address[4] != 127:

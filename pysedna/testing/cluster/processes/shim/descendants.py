@@ -1,4 +1,4 @@
-"""All processes that a container has started, wherever they went: as daemons, or into other sessions."""
+"""Tracks and kills all processes that a container has started, including daemons and processes in other sessions."""
 
 from __future__ import annotations
 
@@ -11,14 +11,15 @@ _PR_SET_CHILD_SUBREAPER = 36
 
 
 def adopt() -> None:
-    """Become the parent of all orphans among the descendants of this process."""
+    """Make this process a subreaper, so that it becomes the parent of any descendant whose own parent exits."""
     ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 
 
 def kill_all() -> None:
     """Kill all descendants and wait until they have ended.
 
-    This has to be faster than processes that replace themselves all the time, so it only looks at its own children.
+    A process that keeps forking and exiting could outrun a scan of the whole process tree. To be fast enough, each
+    round only kills the direct children of this process.
     """
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGCHLD])
     while True:
@@ -30,12 +31,12 @@ def kill_all() -> None:
                 pass
         except ChildProcessError:
             return
-        # The children of those that have ended are ours now.
+        # The children of the killed processes become our children, and the next round kills them.
         signal.sigtimedwait([signal.SIGCHLD], 0.01)  # type: ignore[attr-defined,unused-ignore]  # Linux only
 
 
 def memory_used() -> int:
-    """The resident memory of all descendants in bytes. Memory that processes share counts for each of them."""
+    """Return the resident memory of all descendants in bytes. Shared memory is counted once for each process."""
     return _memory_below("self")
 
 

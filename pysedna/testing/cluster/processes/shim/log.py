@@ -1,4 +1,4 @@
-"""The log of a container: its lines, each with the time at which it was written."""
+"""Writes the log of a container, and prefixes each line with the time at which it was written."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _LINE_LIMIT = 1 << 20
 
 
 class Log:
-    """Appends to a file that only its owner can read. When it is full, it is renamed to `PATH.old` and begun again."""
+    """A log file that only its owner can read. A full file is renamed to `PATH.old`, and a new file is started."""
 
     def __init__(self, path: str) -> None:
         self._path = path
@@ -19,7 +19,7 @@ class Log:
         self._open()
 
     def copy(self, source: int) -> bool:
-        """Copy what can be read from a descriptor. False at its end."""
+        """Copy the available output from a file descriptor to the log. Return False at the end of the file."""
         data = os.read(source, 1 << 16)
         lines = (self._rest + data).split(b"\n")
         self._rest = lines.pop()
@@ -30,8 +30,9 @@ class Log:
             now = time.time_ns()
             moment = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(now // 10**9))
             stamp = f"{moment}.{now % 10**9:09d}Z ".encode()
-            with suppress(OSError):  # when the disk is full, lines are lost, but the container goes on
-                if os.fstat(self._file).st_size > _FILE_LIMIT:  # before writing, so that the last lines can be read
+            with suppress(OSError):  # if the disk is full, the lines are lost, but the container keeps running
+                # Rotate before writing, not after, so that the latest lines are always in the current file.
+                if os.fstat(self._file).st_size > _FILE_LIMIT:
                     os.replace(self._path, f"{self._path}.old")
                     full = self._file
                     self._open()
@@ -40,7 +41,7 @@ class Log:
         return bool(data)
 
     def drain(self, source: int) -> None:
-        """Copy the rest, after the last writer has exited."""
+        """Copy the remaining output to the log, after the last process that could write has exited."""
         os.set_blocking(source, False)
         try:
             while self.copy(source):

@@ -1,6 +1,6 @@
-"""A private view of the file system: the real one, with the volumes of a container at their paths.
+"""Builds a private view of the file system, in which a container's volumes are added to the real file system.
 
-Root may have one, and other users where the kernel allows user namespaces.
+Root can create such a view. Other users can only do so if the kernel allows user namespaces.
 """
 
 from __future__ import annotations
@@ -16,15 +16,18 @@ if TYPE_CHECKING:
 _LIBC = ctypes.CDLL(None, use_errno=True)
 _NEW_MOUNTS, _NEW_HOST_NAME, _NEW_USER = 0x20000, 0x4000000, 0x10000000
 _READ_ONLY, _REMOUNT, _BIND, _RECURSIVE, _PRIVATE = 1, 32, 4096, 16384, 1 << 18
-_KEPT = 2 | 4 | 8  # nosuid, nodev, noexec: a user namespace may not drop them
+_KEPT = 2 | 4 | 8  # nosuid, nodev and noexec; a remount inside a user namespace is not allowed to clear these flags
 _DETACH = 2
 
 
 def enter_private_mounts(root: str, mounts: Sequence[tuple[str, str, bool]]) -> None:
-    """Give this process its own host name and mounts, each a source, a target and whether it is read-only.
+    """Move this process into new mount and host name (UTS) namespaces, and mount the volumes.
 
-    `root` is an empty directory. Where the directory of a target does not exist, it is created in memory, next to
-    everything that its parent contains.
+    A target that does not exist is created in a tmpfs, so the real file system is not changed. The existing entries of
+    the target's parent directory stay visible.
+
+    :param root: an empty directory in which the new root is assembled.
+    :param mounts: the source, the target and the read-only flag of each mount.
     """
     _unshare_namespaces()
     _mount("none", "/", None, _RECURSIVE | _PRIVATE)
@@ -33,12 +36,13 @@ def enter_private_mounts(root: str, mounts: Sequence[tuple[str, str, bool]]) -> 
     _mirror("/", root, mirrored)
     found = sorted((os.path.realpath(target), source, read_only) for source, target, read_only in mounts)
     targets = [target for target, _, _ in found]
-    for target, source, _ in found:  # all before the first mount, because `_place` replaces directories
+    # Create all mount points before mounting any volume, because `_place` replaces directories.
+    for target, source, _ in found:
         if not any(target.startswith(f"{other}/") for other in targets):
             _place(root, target, mirrored, directory=os.path.isdir(source))
     for target, source, read_only in found:
         place = root + target
-        if not os.path.lexists(place):  # in another volume
+        if not os.path.lexists(place):  # the target lies inside another volume, so the loop above skipped it
             os.makedirs(os.path.dirname(place), exist_ok=True)
             _create(place, directory=os.path.isdir(source))
         _mount(source, place, None, _BIND | _RECURSIVE)
@@ -63,7 +67,7 @@ def _unshare_namespaces() -> None:
 
 
 def _mirror(real: str, copy: str, mirrored: set[str]) -> None:
-    """Fill an empty directory with everything that is in a real one."""
+    """Make each entry of the directory `real` appear in the empty directory `copy`, as a bind mount or a symlink."""
     mirrored.add(real)
     for entry in os.scandir(real):
         path = os.path.join(copy, entry.name)
@@ -71,12 +75,12 @@ def _mirror(real: str, copy: str, mirrored: set[str]) -> None:
             os.symlink(os.readlink(entry.path), path)
         else:
             _create(path, directory=entry.is_dir())
-            with suppress(FileNotFoundError):  # it has just been deleted
+            with suppress(FileNotFoundError):  # the entry was deleted after we listed the directory
                 _mount(entry.path, path, None, _BIND | _RECURSIVE)
 
 
 def _place(root: str, target: str, mirrored: set[str], *, directory: bool) -> None:
-    """Create a target below `root` if it does not exist."""
+    """Create the mount point `target` below `root` if it does not exist."""
     if os.path.lexists(root + target):
         return
     parents = ["/"]
@@ -86,7 +90,7 @@ def _place(root: str, target: str, mirrored: set[str], *, directory: bool) -> No
         if not os.path.lexists(root + parent):
             os.mkdir(root + parent)
             mirrored.add(parent)
-        elif parent not in mirrored:  # so far the real directory, in which nothing may be created
+        elif parent not in mirrored:  # this is still a bind mount of the real directory, which we must not modify
             _call("umount2", root + parent, _DETACH)
             _mirror(parent, root + parent, mirrored)
     _create(root + target, directory=directory)

@@ -1,7 +1,7 @@
 """File descriptors that refer to processes.
 
-A Python that was built with old kernel headers, such as that of conda-forge, lacks `os.pidfd_open` and
-`signal.pidfd_send_signal` on every kernel. So this module makes the system calls directly.
+A Python that was built with old kernel headers, such as conda-forge's Python, lacks `os.pidfd_open` and
+`signal.pidfd_send_signal` even on a new kernel. This module therefore makes the system calls directly.
 """
 
 import ctypes

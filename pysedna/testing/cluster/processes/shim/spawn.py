@@ -1,4 +1,4 @@
-"""What a container's first process finds: its mounts, address, directory, environment and standard streams."""
+"""Starts a container's first process with its mounts, address, working directory, environment and standard streams."""
 
 from __future__ import annotations
 
@@ -23,7 +23,11 @@ _PR_SET_PDEATHSIG = 1
 
 
 class Started:
-    """The first process of a container. `questions`: see `addresses`. `error`: why the command could not be run."""
+    """The first process of a container.
+
+    :param questions: the file descriptor that receives seccomp notifications; see the `addresses` module.
+    :param error: why the command could not be run, or an empty string if it is running.
+    """
 
     def __init__(self, pid: int, output: int, questions: int | None, error: str) -> None:
         self.pid = pid
@@ -33,7 +37,7 @@ class Started:
 
 
 def start(launch: dict[str, Any]) -> Started:
-    """Run the command of a launch. Returns when it runs or has failed to."""
+    """Start the command of a launch, and return as soon as the command is running or has failed to start."""
     output, writer = os.pipe()
     errors, error_writer = os.pipe()
     near, far = _socket.socketpair()
@@ -45,16 +49,16 @@ def start(launch: dict[str, Any]) -> Started:
         os.close(descriptor)
     far.close()
     error = b""
-    while piece := os.read(errors, 4096):  # ends when the command runs, because the other end closes itself
+    while piece := os.read(errors, 4096):  # a successful exec closes the child's end of the pipe, which ends the loop
         error += piece
     os.close(errors)
     return Started(pid, output, _receive(near), error.decode())
 
 
 def exec_in_container(launch: dict[str, Any], command: Sequence[str], *, terminal: bool) -> tuple[int, int | None]:
-    """Run another command in the same environment, on the standard streams of this process.
+    """Run another command in a container's environment, using the standard streams of this process.
 
-    Returns its process ID and where the kernel asks its questions.
+    Return the command's process ID, and the file descriptor that receives its seccomp notifications.
     """
     near, far = _socket.socketpair()
     pid = os.fork()
@@ -76,7 +80,7 @@ def exec_in_container(launch: dict[str, Any], command: Sequence[str], *, termina
 
 
 def _run(launch: dict[str, Any], output: int, error_writer: int, channel: _socket.socket) -> NoReturn:
-    """In the child: become the container."""
+    """Set up the container's environment and execute its command. This function runs in the forked child."""
     try:
         os.setsid()
         ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
@@ -94,7 +98,7 @@ def _run(launch: dict[str, Any], output: int, error_writer: int, channel: _socke
 
 
 def _enter(launch: dict[str, Any]) -> None:
-    signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores it, and that is inherited
+    signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores SIGPIPE, and the command would inherit that setting
     if launch["mounts"] is not None:
         enter_private_mounts(launch["root"], launch["mounts"])
         _socket.sethostname(launch["hostname"])
@@ -111,6 +115,6 @@ def _send(channel: _socket.socket, descriptor: int | None) -> None:
 
 
 def _receive(channel: _socket.socket) -> int | None:
-    """The descriptor that `_send` has sent. None if the other end was closed without one."""
+    """Return the file descriptor that `_send` has sent, or None if the other end was closed without sending one."""
     _, ancillary, *_ = channel.recvmsg(1, 64)
     return struct.unpack("i", ancillary[0][2])[0] if ancillary else None
