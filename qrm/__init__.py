@@ -1,7 +1,8 @@
-"""Pods say how important they are, and the kernel kills in that order when a node runs out of memory.
+"""Make the kernel kill the least important pods first when a node runs out of memory.
 
-`qos` has the rules of the annotation, and `webhook` rejects what they do not allow. `node` puts together what runs on a
-node: the `agent`, the backends in `oom`, which use `bpf`, and the `plugin` for Katalyst's resource manager.
+Pods declare their OOM priority in an annotation. `qos` defines the rules for this annotation, and `webhook` rejects
+pods that break the rules. `node` assembles everything that runs on a node: the `agent`, the backends in `oom` (which
+use `bpf`), and the `plugin` for Katalyst's resource manager.
 """
 
 from qrm.errors import BpfError, InvalidOomPriority, InvalidRequest, QrmError

@@ -1,4 +1,4 @@
-"""`Agent`: passes the pods of a node to the backends, and reacts to new containers and to kills."""
+"""`Agent`: passes the pods of a node to the backends, and reacts to new containers and to OOM kills."""
 
 from __future__ import annotations
 
@@ -20,19 +20,19 @@ from workqueue import ShutDown, WorkQueue
 from workqueue.clock import Clock, MonotonicClock
 
 PODS = "pods"
-"""The name of the pod source among the problems."""
+"""The key in `AgentStatus.problems` for the pod source."""
 
 STARTS = "starts"
-"""The name of the source of new containers among the problems."""
+"""The key in `AgentStatus.problems` for the `StartSource`, which reports new containers."""
 
 SYNC_SECONDS = 5.0
 """The longest time between two synchronizations, as in Katalyst."""
 
 SETTLE_SECONDS = 0.1
-"""All changes of pods within this time cause one synchronization, so pods that change all the time cost little."""
+"""The delay before a pod change is synchronized. All changes within this time share one synchronization."""
 
 RETRY_SECONDS = 1.0
-"""The longest time between two synchronizations while a part does not work."""
+"""The longest time between two synchronizations while a backend or a source is failing."""
 
 _STUCK_SECONDS = 60.0
 _SYNC = "sync"
@@ -40,61 +40,64 @@ _log = logging.getLogger(__name__)
 
 
 class Backend(Protocol):
-    """A way to make the kernel follow the priorities of pods.
+    """A mechanism that makes the kernel follow the OOM priorities of pods.
 
-    The agent calls one method at a time, but from several threads. Any method may raise a `QrmError` or an `OSError`;
-    the agent reports it and calls again later.
+    The agent calls one method at a time, but from several threads. Any method may raise a `QrmError` or an `OSError`.
+    The agent then reports the error and tries again later.
     """
 
     def sync(self, pods: Collection[Pod]) -> None:
-        """Apply the priorities of `pods`, which are all pods on this node. An empty collection changes nothing."""
+        """Apply the priorities of `pods`, which must be all pods on this node. Do nothing if `pods` is empty."""
 
     def remove(self, uid: str) -> None:
-        """Forget the pod with this UID, before this returns. An unknown UID is not an error."""
+        """Remove the pod with this UID synchronously. An unknown UID is not an error."""
 
     def close(self) -> None:
-        """Undo what must not outlast the agent, and free all resources."""
+        """Undo the changes that must not remain after the agent has stopped, and free all resources."""
 
 
 class KillSource(Protocol):
-    """Reports kills, as `qrm.bpf.KillObserver` does."""
+    """A source of OOM kills, such as `qrm.bpf.KillObserver`."""
 
     @property
     def local_ids(self) -> bool:
-        """Whether this process sees the process IDs that the kernel reports."""
+        """Whether the process IDs that the kernel reports are valid in this process's PID namespace."""
 
     def wait(self, timeout: float) -> list[Kill]:
-        """Return as soon as there are kills, or an empty list after `timeout` seconds."""
+        """Wait for OOM kills and return them. Return an empty list if there is no kill within `timeout` seconds."""
 
     def complete(self, kills: Sequence[Kill]) -> Sequence[Kill]:
-        """Return the kills with all that is known about them, which takes longer."""
+        """Return the kills with all available details added. Looking up the details takes extra time."""
 
 
 class StartSource(Protocol):
-    """Reports containers before the status of their pod does, as `qrm.oom.starts.StartWatcher` does."""
+    """Reports new containers before they appear in their pod's status, as `qrm.oom.starts.StartWatcher` does."""
 
     def wait(self, timeout: float) -> bool:
-        """Return True as soon as a container has started or was removed, or False within `timeout` seconds."""
+        """Wait at most `timeout` seconds, and return whether a container has started or was removed."""
 
     def entered(self) -> Collection[str]:
-        """Return the cgroups of the containers that a process has entered lately."""
+        """Return the cgroups of the containers that a new process has recently joined, for example through `exec`."""
 
     def complete(self, pods: Iterable[Pod]) -> list[Pod]:
-        """Return the pods with the containers that their status does not name yet."""
+        """Return the pods, after adding the started containers that their status does not list yet."""
 
 
 class Tracker(Backend, Protocol):
-    """A backend that knows the running containers: `ScoreAdjuster`, or `ContainerTracker` if that is not used."""
+    """A backend that also tracks the running containers: `ScoreAdjuster` if it is in use, else `ContainerTracker`."""
 
     @property
     def containers(self) -> Sequence[Container]:
         """The running containers. Any thread may read this at any time."""
 
     def on_kills(self, pids: Iterable[int]) -> None:
-        """React to the end of these processes. Unlike the other methods, this may be called while another one runs."""
+        """React to the OOM kill of these processes.
+
+        Unlike the methods of `Backend`, this method may be called while another method is running.
+        """
 
     def on_entered(self, cgroups: Collection[str]) -> None:
-        """React to new processes in these cgroups. This too may be called while another method runs."""
+        """React to new processes in these cgroups. This method may be called while another method is running."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,23 +105,23 @@ class AgentStatus:
     """A snapshot of an agent."""
 
     problems: Mapping[str, str]
-    """Why each backend, and the source of the pods, does not work; "" if it does."""
+    """The current error message of each backend and source, by name. The message is "" if that part works."""
     pods: int
     invalid: int
     """The number of pods with invalid annotations."""
     kills: Mapping[KillKind, int]
     sync_age: float
-    """Seconds since the end of the last synchronization, or since the start."""
+    """Seconds since the last synchronization ended, or since the agent was created if none has ended yet."""
 
 
 class Agent:
-    """Synchronizes all backends when a pod has changed or a container starts, and at least every 5 s. Thread-safe.
+    """Synchronizes all backends when a pod changes or a container starts, and at least every 5 s. Thread-safe.
 
-    A backend that fails is reported and tried again, and does not keep the others from working.
+    If a backend fails, the agent reports the error and tries again. The other backends keep working.
 
-    :param tracker: one of `backends`; it learns of each kill at once
-    :param kills: None if kills cannot be observed
-    :param starts: None if containers are known only from the status of their pod
+    :param tracker: the backend that is notified of each OOM kill immediately; must be one of `backends`
+    :param kills: the source of OOM kills; None if kills cannot be observed
+    :param starts: the source of new containers; None if containers are known only from the status of their pod
     """
 
     def __init__(
@@ -140,7 +143,7 @@ class Agent:
         self._starts = starts
         self._clock = clock or MonotonicClock()
         self._queue = WorkQueue[str]("qrm", clock=self._clock)
-        self._lock = threading.Lock()  # a backend may be called by one thread at a time
+        self._lock = threading.Lock()  # ensures that only one thread at a time calls the backends
         self._problems = dict.fromkeys((PODS, *backends), "not synchronized yet")
         if starts is not None:
             self._problems[STARTS] = ""
@@ -153,7 +156,7 @@ class Agent:
 
     def start(self) -> None:
         """Start the threads."""
-        self._queue.add_after(_SYNC, SYNC_SECONDS)  # in case the pods do not get known
+        self._queue.add_after(_SYNC, SYNC_SECONDS)  # synchronize even if the pod source never reports any pods
         self._pods.start(self._on_pods_changed)
         targets = [("qrm-sync", self._run)]
         if self._kills is not None:
@@ -165,7 +168,7 @@ class Agent:
             thread.start()
 
     def stop(self) -> None:
-        """Stop the threads, and let the backends undo what must not outlast the agent."""
+        """Stop the threads, and close the backends so that they undo their temporary changes."""
         self._stopping.set()
         self._queue.shut_down()
         for thread in self._threads:
@@ -176,10 +179,11 @@ class Agent:
                     backend.close()
                 except (QrmError, OSError) as error:
                     _log.error("cannot stop %s properly: %s", name, error)
-        self._pods.stop()  # last: it may take seconds, in which a second Ctrl-C can interrupt the shutdown
+        # Stop the pod source last. Stopping it may take seconds, during which a second Ctrl-C can abort the shutdown.
+        self._pods.stop()
 
     def status(self) -> AgentStatus:
-        """Return what works, and what does not."""
+        """Return a snapshot of the agent's problems and counters."""
         return AgentStatus(
             problems=dict(self._problems),
             pods=self._count,
@@ -189,20 +193,20 @@ class Agent:
         )
 
     def check(self, name: str) -> None:
-        """Raise QrmError if the backend with this name, or the source `pods`, does not work."""
+        """Raise QrmError if the backend or source with this name, such as "pods", is failing."""
         if problem := self._problems[name]:
             raise QrmError(problem)
 
     def check_alive(self) -> None:
-        """Raise QrmError if no synchronization has ended for a minute, so that a restart may help."""
+        """Raise QrmError if no synchronization has finished for a minute. A restart may help in that case."""
         age = self.status().sync_age
         if age > _STUCK_SECONDS:
             raise QrmError(f"the last synchronization ended {age:.0f} s ago")
 
     def remove(self, uid: str) -> None:
-        """Remove a pod from all backends before this returns. An unknown UID is not an error.
+        """Remove a pod from all backends synchronously. An unknown UID is not an error.
 
-        :raises QrmError: a backend failed; the others have been called
+        :raises QrmError: a backend failed; the remaining backends were still called
         """
         problems = []
         with self._lock:
@@ -246,9 +250,9 @@ class Agent:
         self._synced_at = self._clock.now()
 
     def _deleted_but_running(self, listed: Collection[Pod]) -> list[Pod]:
-        """Return the pods that were deleted by force and still have processes, so that they keep their priority.
+        """Return the pods that were force-deleted but still have processes, so that they keep their priority.
 
-        A mirror pod is left out: it comes back with another UID and the same containers.
+        Mirror pods are left out, because a deleted mirror pod is recreated with a new UID and the same containers.
         """
         uids = {container.uid for container in self._tracker.containers} - {pod.uid for pod in listed}
         return [
@@ -259,9 +263,10 @@ class Agent:
 
     @contextmanager
     def _record_failure(self, name: str) -> Iterator[None]:
-        """Let no failure in the block keep the other parts from working.
+        """Catch any exception in the `with` block, and record it as the problem of the backend or source `name`.
 
-        Logs a problem when it appears, changes or ends, not each time.
+        The other backends and sources therefore keep working. A problem is logged only when it appears, changes or
+        ends, not on every failure.
         """
         problem, bug = "", None
         try:
@@ -301,11 +306,12 @@ class Agent:
     def _react(self, kills: Sequence[Kill], source: KillSource) -> None:
         containers = self._tracker.containers
         try:
-            # First, because the next kill may follow in milliseconds.
+            # Notify the tracker before reporting anything, because the next kill may follow within milliseconds.
             self._tracker.on_kills([kill.pid for kill in kills if source.local_ids])
         finally:
-            # The tracker has done only what is urgent. Kills that end no container must not cause a sync each.
-            # The victim must get to exit first: a sync needs memory, and would cause the next kill itself.
+            # The tracker has made only the urgent changes, so schedule a full sync. The sync is delayed to let the
+            # victim exit first: a sync needs memory, and would otherwise cause the next kill itself. If no container
+            # has ended, the delay is longer, so that a series of such kills does not cause one sync per kill.
             ended = len(self._tracker.containers) < len(containers)
             self._queue.add_after(_SYNC, SETTLE_SECONDS if ended else RETRY_SECONDS)
             if not source.local_ids:

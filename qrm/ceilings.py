@@ -1,6 +1,6 @@
 """`Ceilings`: the highest priority that the pods of each namespace may have.
 
-Anyone who can create a pod can write its annotations and name a system priority class. So the ceilings come from the
+Anyone who can create a pod can write its annotations and give it a system priority class. So the ceilings come from the
 options of the agent and the webhook, which only an administrator can change. `qrm.qos.priority_of` applies them.
 """
 
@@ -15,7 +15,11 @@ from informers.objects import is_namespace
 from qrm.qos import LAST, QoSLevel
 
 MIRROR_KEY = "kubernetes.io/config.mirror"
-"""The annotation of a static pod's mirror pod. It cannot be added later, and a kubelet never starts such a pod."""
+"""The annotation that identifies the mirror pod of a static pod.
+
+A tenant gains nothing by forging it: the annotation cannot be added to an existing pod, and a kubelet never starts a
+pod from the API server that has it.
+"""
 
 _OTHERS = "*"
 _ALLOWED = range(QoSLevel.RECLAIMED.band[0], LAST + 1)
@@ -26,8 +30,8 @@ _ENTRY = re.compile(r"(.*)=(-?[0-9]{1,9})")
 class Ceilings:
     """The highest priority in each namespace.
 
-    The default is 300 in `kube-system` and 0 in all others. A pod without annotations has the priority 0, so no tenant
-    can outrank it until an administrator allows that.
+    The default is 300 in `kube-system` and 0 in all other namespaces. A pod without annotations has the priority 0, so
+    no tenant can outrank such a pod until an administrator raises the tenant's ceiling.
     """
 
     namespaces: Mapping[str, int] = field(default_factory=lambda: {"kube-system": LAST})
@@ -38,7 +42,8 @@ class Ceilings:
     def parse(cls, entries: Iterable[str]) -> Self:
         """Return the default ceilings, changed by `entries`.
 
-        :param entries: such as `shop=199`, or `*=99` for all namespaces that are not named; the last one counts
+        :param entries: strings such as `shop=199`, or `*=99` for all namespaces without a ceiling of their own. If a
+            namespace appears more than once, the last entry wins.
         :raises ValueError: an entry is malformed, or its priority is not between -100 and 300
         """
         ceilings = {**DEFAULT_CEILINGS.namespaces, _OTHERS: DEFAULT_CEILINGS.others}
@@ -54,7 +59,9 @@ class Ceilings:
         return cls(ceilings, others)
 
     def for_pod(self, namespace: str, annotations: Mapping[str, str]) -> int:
-        """Return the highest priority that a pod may have. Static pods come from the node's files, and may have any.
+        """Return the highest priority that a pod may have.
+
+        Static pods may have any priority, because they are defined in files on the node.
 
         :param namespace: the pod's namespace
         :param annotations: the pod's `metadata.annotations`

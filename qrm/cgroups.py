@@ -1,9 +1,12 @@
 """Find the cgroups of containers, and the processes in them.
 
-Every runtime puts the container's ID into the last part of the path, but the rest differs: the cgroupfs or the systemd
-driver, the root that the kubelet is configured with, a UID with underscores, or the hash of a static pod. So containers
-are recognised by their IDs, which the pod's status names; no path is built from the pod. A sandboxed runtime, such as
-gVisor or Kata, keeps the processes elsewhere in the cgroup of the pod, which is recognised by the UID in its name.
+Every runtime puts the container's ID into the last component of the cgroup path. The rest of the path varies: it
+depends on the cgroup driver (cgroupfs or systemd) and on the kubelet's cgroup root, and it may contain the pod's UID
+with underscores or the hash of a static pod. So this module does not build paths from a pod. It searches the existing
+cgroups for the container IDs that the pod's status lists.
+
+A sandboxed runtime, such as gVisor or Kata, keeps the processes elsewhere in the pod's cgroup. The pod's cgroup is
+recognised by the UID in its name.
 """
 
 from __future__ import annotations
@@ -21,15 +24,19 @@ _CONTAINER = re.compile(r"(?:(?P<kind>[a-z-]+)[-:])?(?P<id>[0-9a-f]{64})(?:\.sco
 _POD = re.compile(r"(?:[a-z-]+-)?pod(?P<uid>[0-9a-f]{8}(?:[-_]?[0-9a-f]{4}){3}[-_]?[0-9a-f]{12})(?:\.slice)?")
 
 _NO_PROCESSES = (errno.ENOENT, errno.ENODEV, errno.EOPNOTSUPP, errno.ENAMETOOLONG)
-"""The cgroup has just been removed, or it is threaded: then its parent lists the processes. Or a container has nested
-cgroups so deeply that no path leads there, which must not hide the other containers."""
+"""The errors after which a cgroup is treated as having no processes.
+
+They occur if the cgroup has just been removed, or if it is a threaded cgroup, whose processes are listed by its parent.
+They also occur if a container has nested its cgroups so deeply that the path is too long. Such a container must not
+keep us from finding the other containers.
+"""
 
 
 class Hierarchies(NamedTuple):
-    """Where the cgroup hierarchies are mounted. With cgroup v2 both are the same."""
+    """The mount points of the cgroup hierarchies. With cgroup v2, both fields have the same value."""
 
     map: str
-    """The hierarchy whose cgroup IDs are the keys of the BPF map: Katalyst uses `cpu` on cgroup v1."""
+    """The hierarchy whose cgroup IDs are the keys of the BPF map. On cgroup v1 this is `cpu`, as in Katalyst."""
     memory: str
     """The hierarchy in which memory is limited, and whose `cgroup.procs` this package reads."""
 
@@ -37,7 +44,7 @@ class Hierarchies(NamedTuple):
 def hierarchies(mounts: str) -> Hierarchies:
     """Return where the cgroup hierarchies are mounted, given the text of `/proc/self/mounts`.
 
-    :raises QrmError: there is none for the controller `cpu` or `memory`
+    :raises QrmError: no hierarchy is mounted for the controller `cpu` or `memory`
     """
     found: dict[str, str] = {}
     for line in mounts.splitlines():
@@ -58,7 +65,7 @@ def hierarchies(mounts: str) -> Hierarchies:
 def container_cgroups(paths: Iterable[str]) -> dict[str, str]:
     """Return the containers among the cgroups `paths`, as {container ID: path}.
 
-    A runtime's monitor (conmon) is not a container, although the ID is part of its path.
+    The cgroup of CRI-O's container monitor (conmon) is skipped, although its path also contains the container ID.
     """
     found: dict[str, str] = {}
     for path in paths:
@@ -71,13 +78,16 @@ def container_cgroups(paths: Iterable[str]) -> dict[str, str]:
 
 
 def pod_uid(cgroup: str) -> str:
-    """Return the UID of the pod whose cgroup this is, or the hash of a static pod; "" for any other cgroup."""
+    """Return the pod UID (or the hash of a static pod) in the name of a pod's cgroup; "" for any other cgroup."""
     match = _POD.fullmatch(cgroup.rpartition("/")[2])
-    return match["uid"].replace("_", "-") if match else ""  # systemd needs underscores
+    return match["uid"].replace("_", "-") if match else ""  # the systemd driver writes the UID with underscores
 
 
 def check_found(containers: Collection[str], found: Collection[str]) -> None:
-    """Raise `QrmError` if none of the running containers was found: this process does not see the node's cgroups."""
+    """Raise `QrmError` if containers are running, but no cgroup was found for any of them.
+
+    In that case, this process does not see the node's cgroups.
+    """
     if containers and not found:
         raise QrmError(
             f"none of {len(containers)} running containers has a cgroup: check that the host's /sys/fs/cgroup is "
@@ -95,16 +105,17 @@ def walk(root: str) -> Iterator[str]:
 
 
 def processes(cgroup: str) -> list[int]:
-    """Return the IDs of the processes in a cgroup and in all cgroups below it; none if it no longer exists.
+    """Return the IDs of the processes in a cgroup and its descendants, or an empty list if the cgroup no longer exists.
 
-    The cgroups below that of a pod are left out, because each counts as a container.
+    For the cgroup of a pod, the descendants are left out, because each child cgroup is treated as a separate container.
     """
     found: list[int] = []
     below = () if pod_uid(cgroup) else walk(cgroup)  # cri-o, and systemd in a container, create more cgroups
     for path in (cgroup, *below):
         try:
             with open(f"{path}/cgroup.procs", "rb") as file:
-                found += filter(None, map(int, file.read().split()))  # 0: in another PID namespace
+                # A process that is not visible in our PID namespace is listed as 0, and is skipped.
+                found += filter(None, map(int, file.read().split()))
         except OSError as error:
             if error.errno not in _NO_PROCESSES:
                 raise
@@ -112,7 +123,7 @@ def processes(cgroup: str) -> list[int]:
 
 
 def is_oom_group(cgroup: str) -> bool:
-    """Return whether the kernel kills all processes of a cgroup when it kills one. Never so on cgroup v1."""
+    """Return whether the OOM killer kills all processes of a cgroup together. Always False on cgroup v1."""
     try:
         with open(f"{cgroup}/memory.oom.group", "rb") as file:
             return file.read(1) == b"1"
@@ -123,9 +134,10 @@ def is_oom_group(cgroup: str) -> bool:
 
 
 def children(cgroup: str) -> list[str]:
-    """Return the cgroups directly below a cgroup; none if it no longer exists."""
+    """Return the cgroups directly below a cgroup, or an empty list if the cgroup no longer exists."""
     try:
-        if os.stat(cgroup).st_nlink == 2:  # no directory in it, as in most containers; listing the files is slow
+        # A link count of 2 means that there are no subdirectories, as in most containers. Skip the slow listing then.
+        if os.stat(cgroup).st_nlink == 2:
             return []
         with os.scandir(cgroup) as entries:
             return [entry.path for entry in entries if entry.is_dir(follow_symlinks=False)]
@@ -138,45 +150,48 @@ def children(cgroup: str) -> list[str]:
 class CgroupFinder:
     """Finds the cgroups of containers, and walks through all cgroups only if there are new containers or pods.
 
-    :param root: where their hierarchy is mounted; also available as the attribute `root`
+    :param root: the mount point of the cgroup hierarchy; also available as the attribute `root`
     """
 
     def __init__(self, root: str) -> None:
         self.root = root
         self._found: dict[str, str] = {}
         self._pods: dict[str, str] = {}
-        self._walked = False  # since the last call of `find` began
+        self._walked = False  # whether `_walk` has run since the last call of `find` began
 
     def find(self, containers: Iterable[str]) -> dict[str, str]:
-        """Return the cgroups of `containers`, which are all containers of interest, as {container ID: path}.
+        """Return the cgroups of `containers`, as {container ID: path}.
 
-        Containers without a cgroup are missing: they have ended, or are just starting.
+        Pass all containers of interest in each call, because the cached paths of other containers are dropped.
+        Containers without a cgroup are missing from the result: they have ended, or are just starting.
         """
-        wanted = set(containers)
+        requested = set(containers)
         self._walked = False
-        if not wanted <= self._found.keys():
+        if not requested <= self._found.keys():
             self._found |= container_cgroups(self._walk())
-        self._found = {container: self._found[container] for container in wanted & self._found.keys()}
+        self._found = {container: self._found[container] for container in requested & self._found.keys()}
         return dict(self._found)
 
     def unlisted(self, pod: Pod) -> list[str]:
-        """Return the cgroups of a pod that belong to none of its listed containers, its own first. Call `find` before.
+        """Return the pod's own cgroup, followed by its child cgroups that belong to no container in `pod.containers`.
 
-        A runtime's monitor (conmon) is left out.
+        Call `find` first. The cgroups of CRI-O's container monitor (conmon) are left out.
         """
         if pod.starting and pod.uid not in self._pods and not self._walked:
-            self._walk()  # the status names no container for as long as a postStart hook runs
+            self._walk()  # while a postStart hook runs, the pod's status lists no running container
         listed = {self._found[container] for container in pod.containers.values() if container in self._found}
-        parents = (parent for path in listed if pod_uid(parent := os.path.dirname(path)))  # as for a static pod
+        # The cgroup of a static pod is not named after the mirror pod's UID, so fall back to a container's parent.
+        parents = (parent for path in listed if pod_uid(parent := os.path.dirname(path)))
         own = self._pods.get(pod.uid) or next(parents, None)
         if own is None:
             return []
         return [own, *(path for path in children(own) if path not in listed and "conmon" not in path[len(own) :])]
 
     def _walk(self) -> list[str]:
-        """Return all cgroups, and remember those of pods."""
+        """Return all cgroups, and remember which of them are the cgroups of pods."""
         paths, self._walked = list(walk(self.root)), True
-        self._pods = {  # a container may imitate the cgroup of another pod inside its own
+        # Ignore pod cgroups inside another pod's cgroup. A container could create them to impersonate a pod.
+        self._pods = {
             uid: path for path in paths if (uid := pod_uid(path)) and not any(map(pod_uid, path.split("/")[:-1]))
         }
         return paths

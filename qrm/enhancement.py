@@ -1,6 +1,6 @@
-"""`HandlerRegistry`: functions that the memory plugin calls when the resource manager calls it.
+"""`HandlerRegistry`: functions that the memory plugin runs when it receives a call from Katalyst's resource manager.
 
-The agent registers the `remove` of its backend for `RemovePod`, so a pod's priority is gone when the call returns.
+The agent's `remove` method is registered for `RemovePod`, so a pod's priority is removed before that call returns.
 """
 
 from __future__ import annotations
@@ -15,12 +15,15 @@ from typing import Any, TypeAlias
 _log = logging.getLogger(__name__)
 
 Handler: TypeAlias = Callable[[Any, Any, Any], object]
-"""Called as `handler(ctx, request, pod_entries)`: the call's `grpc.ServicerContext` and message, and the allocations
-before the call: {UID of the pod: {name of the container: `Allocation`}}. It must not change them."""
+"""A function that is called as `handler(ctx, request, pod_entries)`.
+
+`ctx` is the `grpc.ServicerContext` of the gRPC call, and `request` is its request message. `pod_entries` holds the
+allocations before the call, as {pod UID: {container name: `Allocation`}}. The handler must not modify the allocations.
+"""
 
 
 class Phase(enum.StrEnum):
-    """The calls that handlers can be registered for."""
+    """The gRPC calls that handlers can be registered for."""
 
     GET_TOPOLOGY_HINTS = "GetTopologyHints"
     REMOVE_POD = "RemovePod"
@@ -41,10 +44,11 @@ class HandlerRegistry:
         self._failures: Counter[tuple[Phase, str]] = Counter()
 
     def register(self, phase: Phase | str, key: str, handler: Handler) -> None:
-        """Call `handler(ctx, request, pod_entries)` in each call of `phase`, such as "RemovePod".
+        """Register `handler(ctx, request, pod_entries)` to run in each gRPC call of `phase`, such as "RemovePod".
 
-        Handlers run in the order of their first registration, several calls at once, and must tolerate repeated calls:
-        the resource manager calls again until it gets an answer. A handler with the same phase and key is replaced.
+        Handlers run in the order in which they were first registered. Several gRPC calls may run their handlers
+        concurrently. A handler must tolerate repeated calls, because the resource manager retries until it gets an
+        answer. An existing handler with the same phase and key is replaced.
 
         :raises ValueError: `phase` is not a `Phase`
         """
@@ -55,13 +59,13 @@ class HandlerRegistry:
             _log.warning("the handler %s for %s was replaced: %r by %r", key, phase, replaced, handler)
 
     def run(self, phase: Phase | str, ctx: Any, request: Any, pod_entries: Any) -> None:
-        """Call all handlers of `phase`. One that raises is logged and counted, and the others are still called."""
+        """Call all handlers of `phase`. If a handler raises, log and count the failure, and call the next handler."""
         with self._lock:
             handlers = [(key, handler) for (registered, key), handler in self._handlers.items() if registered == phase]
         for key, handler in handlers:
             try:
                 handler(ctx, request, pod_entries)
-            except Exception:  # noqa: BLE001 - user code; the others must still run
+            except Exception:  # noqa: BLE001 - handlers are user code, and the remaining handlers must still run
                 with self._lock:
                     self._failures[Phase(phase), key] += 1
                 _log.exception("the handler %s for %s failed", key, phase)

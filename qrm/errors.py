@@ -48,7 +48,7 @@ class NotEnoughMemory(QrmError):
 
 
 class BpfError(QrmError, OSError):
-    """A BPF call failed, or libbpf is missing. `errno` says why, and the message what to do about it."""
+    """A BPF call failed, or libbpf is missing. `errno` identifies the cause, and the message suggests a remedy."""
 
     def __str__(self) -> str:
         return str(self.strerror)

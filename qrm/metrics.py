@@ -20,8 +20,9 @@ __all__ = ["AgentMetrics", "EvictionMetrics"]
 class AgentMetrics:
     """Exports the status of an agent, which is read on each scrape.
 
-    `qrm_working` by `part` (1 or 0), `qrm_pods`, `qrm_invalid_pods`, `qrm_last_sync_seconds`, and `qrm_kills_total` by
-    `namespace`, `pod`, `priority`, `limit` and `in_order`; see `qrm.reports.KillKind`.
+    The metrics are `qrm_working` (1 or 0, with the label `part`), `qrm_pods`, `qrm_invalid_pods`,
+    `qrm_last_sync_seconds` and `qrm_kills_total`. `qrm_kills_total` has the labels `namespace`, `pod`, `priority`,
+    `limit` and `in_order`; see `qrm.reports.KillKind`.
     """
 
     def __init__(self, registry: CollectorRegistry, status: Callable[[], AgentStatus]) -> None:
@@ -50,7 +51,7 @@ class AgentMetrics:
 
 
 class EvictionMetrics:
-    """Exports `qrm_evictions_total` by `by` and `in_order`; see `qrm.eviction.manager.EvictionKind`."""
+    """Exports `qrm_evictions_total` with the labels `by` and `in_order`; see `qrm.eviction.manager.EvictionKind`."""
 
     def __init__(self, registry: CollectorRegistry, counts: Callable[[], Mapping[EvictionKind, int]]) -> None:
         self._counts = counts

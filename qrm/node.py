@@ -1,4 +1,4 @@
-"""`Node`: everything that runs on a node, put together for this machine."""
+"""`Node`: assembles the components that run on a node, according to what this machine supports."""
 
 from __future__ import annotations
 
@@ -40,20 +40,20 @@ _STATE = "pysedna_memory_plugin_state"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeConfig:
-    """What runs on a node."""
+    """The configuration of the components that run on a node."""
 
     enabled: bool = True
     """Whether priorities are applied. Otherwise kills and invalid annotations are only reported."""
     backend: str = ""
-    """One of `BACKENDS`; "" for the one that works on this machine."""
+    """A key of `BACKENDS`, or "" to choose the backend that works on this machine."""
     map_path: str = DEFAULT_PATH
     """Where the BPF map of priorities is pinned."""
     plugin_dir: Path | None = None
-    """The directory in which Katalyst's manager looks for plugins; None if the memory plugin is not wanted."""
+    """The directory in which Katalyst's resource manager looks for plugins; None disables the memory plugin."""
     state_dir: Path = Path("/var/lib/katalyst/qrm_advisor")
     """Where the memory plugin keeps its state."""
     ceilings: Ceilings = DEFAULT_CEILINGS
-    """For the memory plugin, which hears of pods before the pod source does."""
+    """The ceilings that the memory plugin applies. The plugin learns about new pods before the pod source does."""
 
 
 def cgroup_hierarchies() -> Hierarchies:
@@ -62,7 +62,7 @@ def cgroup_hierarchies() -> Hierarchies:
 
 
 class Node:
-    """The agent, and Katalyst's memory plugin if it is wanted. Call `start` and `stop` only once.
+    """Runs the agent and, if it is enabled, Katalyst's memory plugin. Call `start` and `stop` only once.
 
     :raises QrmError: this machine has no cgroups, or a package is missing
     """
@@ -106,7 +106,7 @@ class Node:
         self.agent.start()
 
     def stop(self) -> None:
-        """Stop all threads, and undo what must not outlast this process. Also safe if `start` failed."""
+        """Stop all threads, and undo the changes that must not remain after exit. Safe to call if `start` failed."""
         if self._plugin is not None:
             self._plugin.stop()
         self.agent.stop()
@@ -116,7 +116,10 @@ class Node:
             self._starts.close()
 
     def checks(self) -> dict[str, Callable[[], str]]:
-        """Return the checks of readiness by name. They raise QrmError, or return what could work better."""
+        """Return the readiness checks by name.
+
+        A check raises QrmError if its component is failing. Otherwise it returns a description of any limitation.
+        """
         return {name: partial(self._check, name) for name in {**self.agent.status().problems, **self._details}}
 
     def _check(self, name: str) -> str:
@@ -152,7 +155,7 @@ class _PluginState:
         self.sync = plugin.sync
 
     def remove(self, uid: str) -> None:
-        """Do nothing: the plugin removes the pod itself."""
+        """Do nothing, because the plugin removes the pod from its own state."""
 
     def close(self) -> None:
         """Do nothing: `Node.stop` stops the plugin."""

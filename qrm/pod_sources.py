@@ -16,23 +16,29 @@ from qrm.pods import Pod
 from qrm.trimmed_pods import TrimmedPods
 
 _PAGE_SIZE = 20
-"""A page of whole pods has to fit into the agent's memory, even if they are as large as the API server allows."""
+"""The number of pods per list request.
+
+A page of untrimmed pods must fit into the agent's memory, even if each pod is as large as the API server allows.
+"""
 
 
 class PodSource(Protocol):
     """Provides the pods of one node."""
 
     def start(self, changed: Callable[[], object]) -> None:
-        """Call `changed`, from any thread, when the pods are known and after each change. Does not block."""
+        """Start the source without blocking.
+
+        The source calls `changed`, from any thread, once the pods are known and after each change.
+        """
 
     def pods(self) -> list[Pod]:
         """Return all pods on the node. Does not block.
 
-        :raises QrmError: they are not known; the message says why
+        :raises QrmError: the pods are not known; the message says why
         """
 
     def problem(self) -> str:
-        """Return why the pods may be outdated; "" if they are not."""
+        """Return the reason why the pods may be outdated, or "" if they are up to date."""
 
     def stop(self) -> None:
         """Free all resources."""
@@ -41,7 +47,7 @@ class PodSource(Protocol):
 class ApiPods:
     """The pods that the API server has for a node.
 
-    While the server cannot be reached, `pods` returns the last ones that are known.
+    While the API server cannot be reached, `pods` returns the last known pods.
     """
 
     def __init__(self, client: Client, node: str, ceilings: Ceilings = DEFAULT_CEILINGS) -> None:
@@ -63,7 +69,7 @@ class ApiPods:
         self._informer.start()
 
     def add_handler(self, handler: Callable[[Event, Pod], object]) -> Registration:
-        """Call `handler` with every change and the pod that it is about, on a thread of its own.
+        """Call `handler(event, pod)` for every change of a pod. The handler runs on its own thread.
 
         The objects in the event have only the fields that `qrm.trimmed_pods.trim` keeps.
         """
@@ -92,7 +98,7 @@ class ApiPods:
 
 
 class FilePods:
-    """The pods in a file, as written by `kubectl get pods --output json`. It is read again each time."""
+    """The pods in a file written by `kubectl get pods --output json`. Each call of `pods` reads the file again."""
 
     def __init__(self, path: str | Path, ceilings: Ceilings = DEFAULT_CEILINGS) -> None:
         self._path = Path(path)
@@ -109,14 +115,14 @@ class FilePods:
     def objects(self) -> list[dict[str, Any]]:
         """Return the pods as they are in the file.
 
-        :raises QrmError: the file cannot be read, or has something else than pods
+        :raises QrmError: the file cannot be read, or contains something other than pods
         """
         try:
             content = json.loads(self._path.read_bytes())
             found = content["items"] if content["kind"].endswith("List") else [content]
             for pod in found:
                 PodInfo.from_object(pod, Pod.from_object(pod))
-                pod["spec"]["containers"]  # not those of a Deployment
+                pod["spec"]["containers"]  # raises KeyError for other kinds, such as a Deployment
         except OSError as error:
             raise QrmError(f"cannot read {self._path}: {error.strerror}") from error
         except (ValueError, KeyError, TypeError, AttributeError) as error:

@@ -24,19 +24,22 @@ class Pod:
     uid: str
     annotations: Mapping[str, str] = field(default_factory=dict)
     containers: Mapping[str, str] = field(default_factory=dict)
-    """The running containers, also init, sidecar and ephemeral ones: {name: ID without the runtime's prefix}."""
+    """The running containers, including init, sidecar and ephemeral containers, as {name: container ID}.
+
+    The IDs do not have the runtime's prefix, such as `containerd://`.
+    """
     node_critical: bool = False
-    """Whether its priority class is `system-node-critical`."""
+    """Whether the pod's priority class is `system-node-critical`."""
     critical: bool = False
-    """Whether it is a static pod or has a system priority class."""
+    """Whether the pod is static or has a system priority class."""
     ceiling: int = LAST
-    """The highest priority that it may have."""
+    """The highest priority that the pod may have."""
     starting: bool = False
     """Whether a container may start at any moment: the pod is pending, or a container waits to be restarted."""
     priority: int = field(init=False)
     """The OOM priority that the pod gets on the node. It is derived from the other fields."""
     problem: str = field(init=False)
-    """Why `priority` is not what the pod asks for; "" if it is."""
+    """The reason why `priority` differs from what the pod asks for; "" if it does not differ."""
 
     def __post_init__(self) -> None:
         priority, problem = priority_of(

@@ -1,7 +1,10 @@
-"""The rules of the `oom_priority` annotation: which priorities a pod may ask for, and which one it gets.
+"""The rules of the `oom_priority` annotation: which priorities a pod may ask for, and which priority it gets.
 
-The webhook rejects the annotations with which `priority_of` finds a problem. The agent on the node uses the priority
-that it returns all the same, because a pod may have been created while the webhook was down.
+`priority_of` returns a priority, and a description of any problem with the annotations. The webhook rejects a pod if
+there is a problem. The agent on the node uses the returned priority even then, because the pod may have been created
+while the webhook was down.
+
+Each QoS level has a band, which is the range of priorities that pods of that level may ask for.
 """
 
 from __future__ import annotations
@@ -19,7 +22,7 @@ ENHANCEMENT_KEY = "katalyst.kubewharf.io/memory_enhancement"
 PRIORITY_KEY = "oom_priority"
 
 MAX_ENHANCEMENT_LENGTH = 2048
-"""The most characters in `memory_enhancement`. Kubernetes allows 256 KiB, which take too long to parse on each node."""
+"""The maximum length of `memory_enhancement`. Kubernetes allows 256 KiB, which nodes would take too long to parse."""
 
 LAST = 300
 """The priority of pods that are killed only when no other pod is left. Allowed for every level."""
@@ -86,7 +89,10 @@ def memory_enhancement(annotations: Mapping[str, str]) -> dict[str, Any]:
 
 
 def _reject(constant: str) -> None:
-    """NaN and Infinity are an extension of Python. Katalyst ignores the whole annotation."""
+    """Reject NaN and Infinity, which Python accepts although they are not JSON.
+
+    Katalyst ignores an annotation that contains them.
+    """
     raise ValueError(f"{constant} is not a JSON value")
 
 
@@ -119,7 +125,7 @@ class OomPriority(int):
 
     @classmethod
     def effective(cls, level: QoSLevel, parsed: int | None) -> Self:
-        """Return the priority of a pod of this level: `parsed`, or the lowest of the band if it is None.
+        """Return `parsed`, or the lowest priority in the band of `level` if `parsed` is None.
 
         :param level: the pod's QoS level, which determines the band
         :param parsed: the result of `parse`
@@ -130,12 +136,16 @@ class OomPriority(int):
 def priority_of(
     annotations: Mapping[str, str], *, ceiling: int = LAST, critical: bool = False, node_critical: bool = False
 ) -> tuple[OomPriority, str]:
-    """Return the priority that a pod gets on the node, and why it is not the one that it asks for ("" if it is).
+    """Return the priority that a pod gets on the node, and a description of any problem.
 
-    An integer outside the band becomes the nearest one that is allowed; anything else that is invalid counts as unset.
-    A critical pod without a valid priority is killed last. A node-critical one is ignored instead, because the kubelet
-    protects it already. No pod gets more than its ceiling, and only the ceiling 300 allows a pod to be ignored:
-    otherwise a Guaranteed pod could keep the kubelet's protection and outlive more important pods.
+    The description says why the pod does not get the priority that it asks for, and is "" if there is no problem.
+
+    An integer outside the band is replaced by the nearest priority in the band. Any other invalid value is treated as
+    unset. A critical pod without a valid priority gets `LAST`. A node-critical pod gets `IGNORED` instead, because the
+    kubelet already protects it.
+
+    No pod gets a priority above its ceiling. `IGNORED` requires the ceiling 300. Otherwise, a Guaranteed pod could ask
+    for `IGNORED` to keep the kubelet's protection, and would outlive more important pods.
 
     :param annotations: the pod's `metadata.annotations`
     :param ceiling: the highest priority that the pod may have; see `Ceilings`
@@ -148,14 +158,14 @@ def priority_of(
     except InvalidOomPriority as error:
         parsed, problem, default = None, str(error), error.fallback
     if parsed is not None:
-        wanted, source = int(parsed), f"{PRIORITY_KEY} {parsed}"
+        requested, source = int(parsed), f"{PRIORITY_KEY} {parsed}"
     elif critical or node_critical:
-        wanted, source = IGNORED if node_critical else LAST, "protection as a critical pod"
+        requested, source = IGNORED if node_critical else LAST, "protection as a critical pod"
     else:
-        wanted, source = default, annotations.get(LEVEL_KEY, "")  # a pod without annotations has asked for nothing
-    needed = LAST if wanted == IGNORED else wanted
+        requested, source = default, annotations.get(LEVEL_KEY, "")  # a pod without annotations has asked for nothing
+    needed = LAST if requested == IGNORED else requested
     if needed <= ceiling:
-        return OomPriority(wanted), problem
+        return OomPriority(requested), problem
     if source and not problem:
         problem = f"{source} needs a ceiling of {needed}, but the namespace has the ceiling {ceiling} (see --ceiling)"
     return OomPriority(min(default, ceiling) if parsed == IGNORED else ceiling), problem

@@ -1,8 +1,8 @@
 """Keep this process responsive on a node that has run out of memory.
 
-Before the kernel kills, it drops every page that it can read from disk again, including the code of this process. And
-the process that needs the memory keeps running. The agent must raise the next priority before that one has used up what
-the kill has freed, so it can wait neither for the disk nor for a processor.
+Before the kernel kills a process, it drops every page that it can read from disk again, including the agent's code.
+After the kill, the process that needs the memory keeps allocating. The agent must raise the `oom_score_adj` of the next
+victims before that process has used up the freed memory. So the agent cannot afford to wait for the disk or for a CPU.
 """
 
 from __future__ import annotations
@@ -27,10 +27,12 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 def enter_realtime() -> str:
-    """Lock this process in memory, and give this thread and those that it starts the lowest real-time priority.
+    """Lock this process in memory, and give the calling thread the lowest real-time priority.
 
-    Call it before other threads are started: one with a normal priority delays all others while it holds the GIL.
-    Returns what was not possible, which is also logged; "" if everything was.
+    Threads that the calling thread starts later inherit the priority. Call this function before starting other threads,
+    because a thread with a normal priority delays all other threads while it holds the GIL.
+
+    Return a description of the steps that failed, or "" if all steps succeeded. Failures are also logged.
     """
     problems = []
     for step in (_lock_memory, _schedule_first):
@@ -44,7 +46,7 @@ def enter_realtime() -> str:
 
 @contextlib.contextmanager
 def normal_priority() -> Iterator[None]:
-    """Give a normal priority to the threads that the block starts, such as those that serve the network."""
+    """Give a normal priority to threads that are started inside the `with` block, such as network server threads."""
     if sys.platform != "linux":
         raise QrmError("scheduling policies need Linux")
     before = os.sched_getscheduler(0), os.sched_getparam(0)
@@ -56,12 +58,12 @@ def normal_priority() -> Iterator[None]:
 
 
 class RealtimeBudget:
-    """Takes the real-time priority away while the threads that have it use more than half of a processor.
+    """Suspends the real-time priority while the real-time threads together use more than half of a processor.
 
-    Tenants decide how much work the agent has: they change pods, start processes and cause kills. Without a budget,
-    they could make it take a whole processor from the pods and the kubelet.
+    Tenants control how much work the agent has: they change pods, start processes and cause kills. Without a budget,
+    tenants could make the agent take a whole processor away from the pods and the kubelet.
 
-    :param window: the seconds over which the use is averaged
+    :param window: the seconds over which the processor use is averaged
     """
 
     def __init__(self, window: float = 10.0) -> None:
@@ -82,7 +84,7 @@ class RealtimeBudget:
             self._thread.join()
 
     def problem(self) -> str:
-        """Return why the priority is taken away; "" if it is not."""
+        """Return the reason why the real-time priority is suspended, or "" if it is not suspended."""
         return "no real-time priority while the agent uses more than half of a processor" if self._exceeded else ""
 
     def _run(self) -> None:
@@ -100,9 +102,10 @@ class RealtimeBudget:
 
 
 def _processor_seconds() -> dict[int, float]:
-    """Return the processor time of the other threads that the budget covers, by thread ID.
+    """Return the processor time of each thread that the budget covers, except the calling thread, by thread ID.
 
-    SCHED_BATCH is an ordinary priority. It tells these threads from those that never had a real-time one.
+    The budget covers threads with SCHED_RR or SCHED_BATCH. SCHED_BATCH is not a real-time policy. The budget uses it
+    for suspended threads, to distinguish them from threads that never had a real-time priority.
     """
     found = {}
     for thread in map(int, os.listdir("/proc/self/task")):
@@ -119,7 +122,7 @@ def _policy(thread: int) -> int:
 
 
 def _set_policy(thread: int, policy: int) -> None:
-    """A failure means that the thread has ended."""
+    """Set the scheduling policy of a thread. Failures are ignored, because they mean that the thread has ended."""
     if _policy(thread) != policy:
         _libc.sched_setscheduler(thread, policy, ctypes.byref(ctypes.c_int(policy == _SCHED_RR)))
 
@@ -127,9 +130,9 @@ def _set_policy(thread: int, policy: int) -> None:
 def _lock_memory() -> None:
     try:
         resource.setrlimit(resource.RLIMIT_MEMLOCK, (resource.RLIM_INFINITY, resource.RLIM_INFINITY))
-    except ValueError:  # with a limit, locking future memory could make allocations fail
+    except ValueError:  # the limit remains, so locking future pages could make allocations fail
         steps = [_MCL_CURRENT]
-    else:  # future pages only when they are used: most of a thread's stack never is
+    else:  # lock future pages only once they are used, because most of a thread's stack is never used
         steps = [_MCL_CURRENT, _MCL_FUTURE | _MCL_ONFAULT]
     for flags in steps:
         if _libc.mlockall(flags) != 0:
@@ -138,7 +141,10 @@ def _lock_memory() -> None:
 
 
 def _schedule_first() -> None:
-    """A nice value would not do: it counts only among the processes of one cgroup."""
+    """Give the calling thread the lowest real-time priority.
+
+    A nice value would not be enough, because it only ranks processes within the same cgroup.
+    """
     if sys.platform != "linux":
         raise QrmError("scheduling policies need Linux")
     try:

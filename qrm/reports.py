@@ -1,4 +1,4 @@
-"""Tell people about their pods: invalid annotations and kills, as Events, log messages and counts."""
+"""Report invalid annotations and OOM kills as Events, log messages and counters."""
 
 from __future__ import annotations
 
@@ -22,23 +22,25 @@ Record = Callable[[Mapping[str, Any], Literal["Warning"], str, str], None]
 
 
 class KillKind(NamedTuple):
-    """What kills are counted by."""
+    """The labels by which OOM kills are counted."""
 
     namespace: str
     pod: str
     priority: int
     limit: str
-    """Whose memory limit was reached: "own" (of the container or its pod), "node", "shared" (of a cgroup with several
-    pods) or "unknown".
+    """Which memory limit was reached.
+
+    The value is "own" for the limit of the container or its pod, "node" for the node's memory, "shared" for the limit
+    of a cgroup with several pods, or "unknown".
     """
     in_order: bool
     """False if a less important pod was still running, and should have been killed instead."""
 
 
 class Reports:
-    """Records an Event for each kill, and one for each change that makes the annotations of a pod invalid.
+    """Records an Event for each OOM kill, and for each change that makes the annotations of a pod invalid.
 
-    Thread-safe. Kills are counted as long as their pod is on the node.
+    Thread-safe. The kill counters of a pod are dropped when the pod leaves the node.
     """
 
     def __init__(self, record: Record) -> None:
@@ -57,7 +59,7 @@ class Reports:
 
     @property
     def kills(self) -> Mapping[KillKind, int]:
-        """How often the kernel killed in each pod. Processes that are killed as a group count once."""
+        """The number of OOM kills in each pod. Processes that are killed as a group count as one kill."""
         with self._lock:
             return dict(self._kills)
 
@@ -73,16 +75,18 @@ class Reports:
                 self._warn(pod, "InvalidOOMPriority", f"{pod.problem}; using {pod.priority}")
 
     def on_kills(self, kills: Iterable[Kill], containers: Iterable[Container]) -> None:
-        """Report kills. `containers` are those that were running before the first of them.
+        """Report OOM kills. `containers` are the containers that were running before the first of the kills.
 
-        The kernel announces each process of a group, and sometimes each thread. Only the first is reported.
+        When the kernel kills a whole cgroup, it announces each process, and sometimes each thread. Only the first of
+        these announcements is reported.
         """
         running, ended = list(containers), set[Container]()
         for kill in kills:
             victim = judge(kill, running).victim
             if self._is_repeat(kill, victim):
                 continue
-            # A container that lost a process just before was not running any more. But several may belong to one.
+            # Leave out the containers hit by earlier kills in this batch, because they were no longer running. Keep the
+            # victim's own container, because several kills may hit the same container.
             verdict = judge(kill, [container for container in running if container == victim or container not in ended])
             if verdict.victim is None:
                 _log.info("%s", verdict.text)
@@ -101,7 +105,8 @@ class Reports:
     def _is_repeat(self, kill: Kill, victim: Container | None) -> bool:
         with self._lock:
             reported = list(self._reported)
-        victim = victim or judge(kill, [container for _, container in reported]).victim  # it may no longer be running
+        # The victim's container may no longer be running, so also look for it among the containers already reported.
+        victim = victim or judge(kill, [container for _, container in reported]).victim
         return victim is not None and any(
             container.cgroup == victim.cgroup and (container.oom_group or pid == kill.pid)
             for pid, container in reported

@@ -1,7 +1,8 @@
 """`TrimmedPods`: a source of pods that keeps only the fields that the agent reads.
 
-A pod can be 1.5 MB large, and anyone who can create one can bind it to any node. Whole pods would let a tenant push the
-agent over its memory limit. An informer's transform would not do: it runs only after the whole list has arrived.
+A pod object can be as large as 1.5 MB, and anyone who can create a pod can bind it to any node. If the agent cached
+whole pods, a tenant could push the agent over its memory limit. An informer's transform function would not prevent
+this, because it runs only after the whole list has arrived.
 """
 
 from __future__ import annotations
@@ -18,14 +19,17 @@ from qrm.pods import STATUS_KEYS
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY, MAX_ENHANCEMENT_LENGTH
 
 _TEXT_LENGTH = 100
-"""Enough for a QoS level, a UID, or the start of a message."""
+"""The length to which strings are truncated. It is enough for a QoS level, a UID, or the start of a message."""
 
 _ANNOTATIONS = {LEVEL_KEY: _TEXT_LENGTH, MIRROR_KEY: _TEXT_LENGTH, ENHANCEMENT_KEY: MAX_ENHANCEMENT_LENGTH + 1}
 _METADATA = ("namespace", "name", "uid", "resourceVersion", "deletionTimestamp", "deletionGracePeriodSeconds")
 
 
 def trim(obj: Object) -> Object:
-    """Return a small pod that gives the same `Pod` and `PodInfo`, apart from the annotations that are not read."""
+    """Return a copy of a pod object with only the fields that the agent reads.
+
+    The copy yields the same `Pod` and `PodInfo` as the original, except that unused annotations are missing.
+    """
     pod = obj.to_dict()
     metadata, spec, status = pod["metadata"], pod["spec"], pod.get("status") or {}
     annotations = metadata.get("annotations") or {}
@@ -49,7 +53,7 @@ def trim(obj: Object) -> Object:
 
 
 def _active_containers(status: Mapping[str, Any]) -> list[dict[str, Any]]:
-    """Return the statuses of the running containers, and of one that is waiting."""
+    """Return the trimmed statuses of all running containers, and of at most one waiting container."""
     statuses = [each for key in STATUS_KEYS for each in status.get(key) or ()]
     running, waiting = (
         [_pick(each, "name", "containerID") | {"state": {state: {}}} for each in statuses if _is_in(each, state)]

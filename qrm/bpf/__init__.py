@@ -1,8 +1,10 @@
-"""BPF maps and programs, through the system's libbpf. Without that library, using them raises `BpfError`.
+"""Access to BPF maps and programs through the system's libbpf. If libbpf is missing, using them raises `BpfError`.
 
-`maps` has the hash map that the priorities are written to, `initializer` gets it, `evaluator` makes the kernel follow
-it where there is a hook, `kills` reports what the kernel kills, and `capabilities` says what works on this machine.
-The programs are the `*.bpf.c` files. They are shipped compiled, and `objects` loads them.
+`maps` implements the hash map that the priorities are written to, and `initializer` opens or creates this map.
+`evaluator` makes the kernel follow the map, provided that the kernel has the necessary hook. `kills` reports OOM kills,
+and `capabilities` detects which of these features work on this machine.
+
+The source of the BPF programs is in the `*.bpf.c` files. The programs are shipped compiled, and `objects` loads them.
 """
 
 from qrm.bpf.capabilities import Capabilities, Capability, probe

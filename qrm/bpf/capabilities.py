@@ -1,4 +1,4 @@
-"""`probe`: what this kernel and this process can do for the priorities, found out by trying."""
+"""`probe`: detects which features for OOM priorities work in this kernel and process, by trying each feature."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ _CAP_SYS_RESOURCE = 24
 
 @dataclass(frozen=True, slots=True)
 class Capability:
-    """Something that may work on this machine. True if it does."""
+    """The result of probing one feature on this machine. An instance is truthy if the feature works."""
 
     what: str
     works: bool
     detail: str = ""
-    """Why it does not work, or how it does."""
+    """The reason why the feature does not work, or additional information if it works."""
 
     def __bool__(self) -> bool:
         return self.works
@@ -40,15 +40,15 @@ class Capabilities:
     """What this kernel and this process can do. `str` returns a readable list."""
 
     maps: Capability
-    """Create BPF maps."""
+    """Whether this process can create BPF maps."""
     pins: Capability
-    """Open the pinned map, or pin one at its path."""
+    """Whether this process can open the pinned map, or pin a new map at that path."""
     evaluator: Capability
-    """Make the kernel follow the map: with our program, or with another one that uses the pinned map already."""
+    """Whether the kernel can follow the map, through our evaluator or a program that already uses the pinned map."""
     kills: Capability
-    """Observe what the kernel kills."""
+    """Whether this process can observe OOM kills."""
     lower_scores: Capability
-    """Set `oom_score_adj` below the value that a container was started with."""
+    """Whether this process can set `oom_score_adj` below the value that a container was started with."""
 
     def __str__(self) -> str:
         return "\n".join(str(getattr(self, field.name)) for field in fields(self))
@@ -88,7 +88,7 @@ def _pin(path: str) -> str:
         if error.errno != errno.ENOENT:
             raise
     folder = os.path.dirname(os.path.abspath(path))
-    while not os.path.isdir(folder):  # missing ones will be created with the map
+    while not os.path.isdir(folder):  # missing folders will be created together with the map
         folder = os.path.dirname(folder)
     trial = os.path.join(folder, f"probe_{os.getpid()}_{threading.get_native_id()}")
     with HashMap.create(name="probe", max_entries=1) as created:

@@ -1,10 +1,10 @@
-"""Loads `evaluator.bpf.c`, which makes the kernel kill in the order of the priorities if it has a hook for that.
+"""Load the evaluator (`evaluator.bpf.c`), a BPF program that makes the kernel kill in the order of the priorities.
 
-ByteDance's kernels call `bpf_oom_evaluate_task(task, oc)` for each process that could be killed. A program that is
-attached there says whether the process replaces the one that was chosen so far. This one chooses the process whose
-container has the lower priority in the map, and among equal ones the one that the kernel would choose. So 300 comes
-after all other pods, and processes without an entry come last. Linux as released has no such hook, but a module
-may add it.
+The evaluator needs a kernel hook. ByteDance's kernels call `bpf_oom_evaluate_task(task, oc)` for each process that
+could be killed. A program attached to this hook decides whether the process replaces the victim chosen so far. The
+evaluator chooses the process whose container has the lower priority in the map. If the priorities are equal, it chooses
+the process that the kernel would choose. So pods with the priority 300 are killed after all other pods, and processes
+without a map entry are killed last. Mainline Linux has no such hook, but a kernel module may add it.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ HOOK = "bpf_oom_evaluate_task"
 MAP = "oom_priority"
 """The name of the map of priorities in an object file."""
 CONSTANTS = struct.pack("Q", mmap.PAGESIZE)
-"""The program's `page_size`."""
+"""The content of the evaluator's `.rodata` section, which holds the constant `page_size`."""
 
 _OBJECT = Path(__file__).with_name("evaluator.bpf.o")
 _NAME = "oom_evaluator"
@@ -34,10 +34,10 @@ _BTF = Path("/sys/kernel/btf")
 
 
 def attach_evaluator(priorities: HashMap) -> BpfObject:
-    """Attach the evaluator, until the result is closed.
+    """Load and attach the evaluator. It stays attached until the returned object is closed.
 
-    :raises BpfError: the kernel has no hook or refuses the program, or another program uses the map already (which
-        only a process with CAP_SYS_ADMIN can find out)
+    :raises BpfError: the kernel has no hook or rejects the program, or another program already uses the map (only a
+        process with CAP_SYS_ADMIN can detect such a program)
     """
     if others := users(priorities):
         raise BpfError(errno.EBUSY, f"attach to {HOOK}: the program {others[0]!r} uses the map already")
@@ -47,9 +47,11 @@ def attach_evaluator(priorities: HashMap) -> BpfObject:
 
 
 def attach_policy(path: Path, priorities: HashMap) -> BpfObject:
-    """Attach the programs of a user's object file instead of the evaluator, until the result is closed.
+    """Attach the programs in a user's object file instead of the evaluator.
 
-    :raises BpfError: the file is invalid or does not define the map, or the kernel refuses a program
+    The programs stay attached until the returned object is closed.
+
+    :raises BpfError: the file is invalid or does not define the map, or the kernel rejects a program
     """
     policy = BpfObject(path, maps={MAP: priorities})
     policy.attach()
@@ -59,19 +61,22 @@ def attach_policy(path: Path, priorities: HashMap) -> BpfObject:
 def load_evaluator(priorities: HashMap) -> BpfObject:
     """Load the evaluator without attaching it.
 
-    :raises BpfError: the kernel has no hook or refuses the program, or the hook is in a module and this process lacks
+    :raises BpfError: the kernel has no hook or rejects the program, or the hook is in a module and this process lacks
         CAP_SYS_ADMIN
     """
-    _check_hook()  # loading would fail too, but with a message that hides the most common reasons
+    _check_hook()  # loading would fail too, but its error message would not show that the hook is the cause
     return BpfObject(_OBJECT, maps={MAP: priorities}, constants=CONSTANTS)
 
 
 def users(priorities: HashMap) -> list[str]:
-    """Return the names of other programs that use the map; none if this process may not list programs."""
+    """Return the names of the programs that use the map, except for the evaluator.
+
+    The list is empty if this process is not allowed to list programs.
+    """
     try:
         return [name for name in programs_using(priorities.id) if name != _NAME]
     except BpfError as error:
-        if error.errno != errno.EPERM:  # listing needs CAP_SYS_ADMIN, attaching does not
+        if error.errno != errno.EPERM:  # listing programs needs CAP_SYS_ADMIN, but attaching a program does not
             raise
         return []
 
@@ -84,7 +89,8 @@ def _check_hook() -> None:
             raise
         if (module := _module_with_hook()) is None:
             raise BpfError(errno.EOPNOTSUPP, f"this kernel has no {HOOK}") from None
-        # Any process can read a module's types, but libbpf needs their ID to load a program.
+        # Any process can read a module's BTF data from sysfs. But to load a program, libbpf must also look up the ID of
+        # the module's BTF object, which needs CAP_SYS_ADMIN.
         attempt, remedies = f"use {HOOK} of the module {module}", {errno.EPERM: "this needs CAP_SYS_ADMIN"}
         call("bpf_btf_get_next_id", 0, ctypes.byref(ctypes.c_uint32()), attempt=attempt, remedies=remedies)
 

@@ -1,8 +1,9 @@
-"""`MapInitializer`: gets the map of priorities and attaches the evaluator in the background.
+"""`MapInitializer`: opens or creates the BPF map of priorities, and attaches the evaluator, in the background.
 
-How to get the map depends on the kernel and on who owns its OOM policy. So functions can be registered, as in Katalyst:
-a function that loads another policy returns the map that this policy reads. A policy in an object file needs no
-function: register its path.
+How the map is obtained depends on the kernel and on who owns its OOM policy. So, as in Katalyst, users can register
+init functions that provide the map. An init function that loads a custom OOM policy returns the map that this policy
+reads. For a policy in a BPF object file, register the path of the file instead of a function. The registered functions
+and files are called sources.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ _log = logging.getLogger(__name__)
 DEFAULT_PATH = "/sys/fs/bpf/oom_priority"
 
 INTERVAL = 5.0
-"""Seconds between two attempts, as in Katalyst."""
+"""Seconds between two attempts to obtain the map, as in Katalyst."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,15 +40,16 @@ class MapConfig:
 
 
 InitFunction = Callable[[MapConfig], HashMap | None]
-"""Returns the map of priorities, with `u64` keys and `s64` values, or None if this way does not suit the machine.
+"""A function that returns the map of priorities, or None if the function does not apply to this machine.
 
-The map belongs to the caller, which pins it at `config.path` if nothing is pinned there. The function may take its
-time, and fail with any exception. It is called again if the pin disappears.
+The map must have `u64` keys and `s64` values. The caller takes ownership of the map, and pins it at `config.path` if
+nothing is pinned there. The function may be slow, and may raise any exception. It is called again if the pin
+disappears.
 """
 
 
 def reuse_or_create(config: MapConfig) -> HashMap:
-    """Open the pinned map after checking its type, or create and pin it. This is the last registered function."""
+    """Open the pinned map and check its type, or create and pin a new map. By default, this source is tried last."""
     return HashMap.open_or_create(config.path, name=config.name, max_entries=config.max_entries)
 
 
@@ -55,7 +57,7 @@ class Attachment(Protocol):
     """Programs that are attached to the kernel."""
 
     def close(self) -> None:
-        """Detach them."""
+        """Detach the programs."""
 
 
 Attach = Callable[[HashMap], Attachment]
@@ -67,7 +69,7 @@ class MapSource(NamedTuple):
     name: str
     function: InitFunction
     attach: Attach | None = None
-    """Attaches the source's own programs; None to use the evaluator."""
+    """A function that attaches the source's own BPF programs; None to attach the evaluator."""
 
 
 class InitRegistry:
@@ -78,15 +80,15 @@ class InitRegistry:
         self.register("reuse or create", reuse_or_create, order=1000)
 
     def register(self, name: str, source: InitFunction | str | os.PathLike[str], *, order: int = 0) -> None:
-        """Add a source of the map. Those with a lower `order` are tried first; the same name again replaces the source.
+        """Add a source of the map, or replace the source that has the same name.
 
         An object file must define a hash map `oom_priority` from `__u64` to `__s64`, which is replaced with the pinned
-        map. Its programs are attached as their sections say, instead of the evaluator. If that fails, no program is
-        attached, and `MapStatus.evaluator` says why.
+        map. The file's programs are attached instead of the evaluator, each to the hook that its section name
+        specifies. If attaching fails, no program is attached, and `MapStatus.evaluator` contains the reason.
 
         :param name: identifies the source
         :param source: a function that opens or creates the map for a `MapConfig`, or the path of a BPF object file
-        :param order: its position among the others
+        :param order: sources with a lower value are tried first
         :raises FileNotFoundError: the object file does not exist
         """
         if callable(source):
@@ -109,24 +111,27 @@ register_init = _registry.register
 
 @dataclass(frozen=True, slots=True)
 class MapStatus:
-    """What is active, and why not more."""
+    """Whether the map is available and the evaluator is attached, with the reason if not."""
 
     source: str = ""
     """The name of the source that provided the map; empty if there is no map."""
     problem: str = "not initialized yet"
-    """Why there is no map; empty if there is one."""
+    """The reason why there is no map; empty if the map is available."""
     evaluator: str = "not attached yet"
-    """Why the evaluator, or the object file that replaces it, is not attached; empty if it is."""
+    """The reason why the evaluator, or the object file that replaces it, is not attached; empty if it is attached."""
 
 
 class MapInitializer:
-    """Provides the map of priorities. `start` returns at once; `current` raises `BpfError` until there is a map.
+    """Provides the BPF map of priorities.
+
+    `start` returns immediately, and `current` raises `BpfError` until the map is available.
 
     Call `current` and `close` from one thread at a time, because both may close a map that `current` returned before.
 
     :param config: where the map is pinned, and its size; None for the defaults
     :param registry: the sources that may provide the map
-    :param attach: makes the kernel use the map, until its result is closed; not used with an object file
+    :param attach: a function that attaches a program which reads the map. The program stays attached until the
+        function's result is closed. The function is not used if the source of the map is an object file.
     """
 
     def __init__(
@@ -139,12 +144,12 @@ class MapInitializer:
         self.config = config or MapConfig()
         self._registry = registry or _registry
         self._attach = self._default_attach = attach
-        self._lock = threading.Lock()  # for `_map`, `_source` and `_program`
+        self._lock = threading.Lock()  # guards `_map`, `_source` and `_program`
         self._map: HashMap | None = None
         self._source = ""
         self._problem = "not initialized yet"
         self._program: Attachment | None = None
-        self._program_map = 0  # the ID of the map for which attaching the program was tried
+        self._program_map = 0  # the ID of the map for which we last tried to attach the program
         self._program_problem = "not attached yet"
         self._wake = threading.Event()
         self._stopped = False
@@ -152,16 +157,16 @@ class MapInitializer:
 
     @property
     def status(self) -> MapStatus:
-        """What is active now. May be called from any thread."""
+        """The current state of the map and the evaluator. May be read from any thread."""
         with self._lock:
             return MapStatus(self._source, "" if self._map else self._problem, self._program_problem)
 
     def start(self) -> None:
-        """Try the registered functions now, and then every 5 s until one returns a map."""
+        """Start a thread that tries the registered sources now, and then every 5 s until a source returns a map."""
         self._thread.start()
 
     def current(self) -> HashMap:
-        """Return the map that is pinned now, which is another one if the pin was replaced. Does not wait.
+        """Return the currently pinned map without blocking. If the pin was replaced, return the new map.
 
         :raises BpfError: there is no map (yet); the message says why
         """
@@ -181,11 +186,11 @@ class MapInitializer:
                 _log.warning("the BPF map at %s was replaced; using the new one", self.config.path)
                 self._map.close()
                 self._map = pinned
-                self._wake.set()  # the program has to use the new map too
+                self._wake.set()  # wake the thread, so that it attaches the program to the new map
             return self._map
 
     def close(self) -> None:
-        """Detach the program and close the map. The pin and its entries stay."""
+        """Detach the program and close the map. The map stays pinned and keeps its entries."""
         self._stopped = True
         self._wake.set()
         if self._thread.ident is not None:
@@ -205,7 +210,10 @@ class MapInitializer:
         self.close()
 
     def attempt(self) -> None:
-        """Do once what the thread does every 5 s: get a map if there is none, and attach the program to a new map."""
+        """Obtain a map if there is none, and attach the program if the map is new.
+
+        The background thread calls this method every 5 s.
+        """
         if self._map is None:
             self._initialize()
         if self._map is not None:
@@ -233,7 +241,7 @@ class MapInitializer:
             self._attach = attach or self._default_attach
             with self._lock:
                 self._map, self._source = found, name
-                if self._stopped:  # `close` did not wait for this
+                if self._stopped:  # `close` gave up waiting for this thread, so clean up here
                     self._drop()
             _log.info("the BPF map at %s comes from the source %r", self.config.path, name)
             return
@@ -243,7 +251,7 @@ class MapInitializer:
         self._problem = problem
 
     def _check_pin(self, found: HashMap) -> None:
-        """Make sure that the map is the one at the configured path, where `current` looks for it."""
+        """Make sure that `found` is pinned at the configured path, because `current` looks for the map there."""
         path = self.config.path
         try:
             try:
@@ -262,7 +270,7 @@ class MapInitializer:
         """Attach the program to the pinned map, once for each map."""
         try:
             pinned = HashMap.open_pinned(self.config.path)  # a second handle, which `current` does not close
-        except BpfError:  # `current` deals with it
+        except BpfError:  # `current` handles a missing or unusable pin
             return
         with pinned:
             if pinned.id == self._program_map:
@@ -278,7 +286,7 @@ class MapInitializer:
                 return
         with self._lock:
             self._program, self._program_problem = program, ""
-            if self._stopped:  # `close` did not wait for this
+            if self._stopped:  # `close` gave up waiting for this thread, so clean up here
                 self._detach()
 
     def _drop(self) -> None:

@@ -1,7 +1,7 @@
 """`KillObserver`: reports each process that the kernel kills because memory ran out, within milliseconds.
 
-`kills.bpf.c`, on the tracepoint `mark_victim`, reports at once who was killed. The kernel's log adds whose limit was
-reached, and is enough where BPF is not available.
+The BPF program `kills.bpf.c` runs on the tracepoint `mark_victim`, and immediately reports which process was killed.
+The kernel log adds which memory limit was reached. Where BPF is not available, the kernel log is used on its own.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from qrm.bpf.objects import BpfObject
 from qrm.errors import BpfError
 
 _HOST_PID_NAMESPACE = 0xEFFFFFFC
-"""Its inode, which is the same on every machine."""
+"""The inode number of the host's PID namespace, which is the same on every machine."""
 
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -33,26 +33,32 @@ class Kill:
     pid: int
     command: str = ""
     cgroup_id: int | None = None
-    """The ID of its cgroup in the hierarchy of the memory controller; None if unknown."""
+    """The ID of the process's cgroup in the hierarchy of the memory controller; None if unknown."""
     cgroup: str = ""
-    """The path of that cgroup below the root of the hierarchy; empty if unknown."""
+    """The path of the process's cgroup below the root of the hierarchy; empty if unknown."""
     limit: str = ""
-    """The cgroup whose memory limit was reached, "/" for the whole machine; empty if unknown, or if only some NUMA
-    nodes are full.
+    """The cgroup whose memory limit was reached, or "/" if the whole machine ran out of memory.
+
+    It is empty if the limit is unknown, or if only some NUMA nodes ran out of memory.
     """
 
 
 class KillObserver:
-    """Reports kills. One thread at a time may use it; it may wait for `fileno` with `select` and others.
+    """Reports OOM kills.
+
+    Only one thread at a time may use an observer. To wait for kills with `select` or a similar call, use `fileno`.
 
     :raises BpfError: this process may neither load the program nor read the kernel's log
     """
 
     def __init__(self) -> None:
         self.problems: tuple[str, ...] = ()
-        """Why a source is missing, so that reports may be late or incomplete."""
+        """The reasons why the BPF program or the kernel log is unavailable. Reports may then be late or incomplete."""
         self.local_ids = os.stat("/proc/self/ns/pid").st_ino == _HOST_PID_NAMESPACE
-        """Whether this process sees the process IDs that the kernel reports. On a node of kind, it sees others."""
+        """Whether the process IDs that the kernel reports are valid in this process's PID namespace.
+
+        This is false on a node of a kind cluster, which has its own PID namespace.
+        """
         self._ring: _Ring | None = None
         self._log: _KernelLog | _SystemLog | None = None
         try:
@@ -64,7 +70,7 @@ class KillObserver:
         except OSError as error:
             try:
                 self._log = _SystemLog() if self._ring else None
-            except OSError:  # the first error is more useful
+            except OSError:  # report the error from /dev/kmsg, which is more useful
                 self._log = None
             if self._log is None:
                 self.problems += (f"no kernel log: {error}",)
@@ -82,9 +88,10 @@ class KillObserver:
         return source.read() if source else []
 
     def complete(self, kills: Sequence[Kill]) -> Sequence[Kill]:
-        """Return the kills with what the kernel's log says about them.
+        """Return the kills with the details from the kernel log added.
 
-        React to the kills first: a long log takes some milliseconds, in which the kernel may kill again.
+        React to the kills before calling this method. Reading a long log takes several milliseconds, during which the
+        kernel may kill again.
 
         :param kills: as `wait` or `read` returned them
         """
@@ -94,7 +101,7 @@ class KillObserver:
         return [self._log.complete(kill) for kill in kills]
 
     def wait(self, timeout: float) -> list[Kill]:
-        """Return as soon as there are kills, or after `timeout` seconds with an empty list.
+        """Wait for OOM kills and return them. Return an empty list if there is no kill within `timeout` seconds.
 
         :param timeout: seconds to wait for the first kill
         """
@@ -121,10 +128,10 @@ class KillObserver:
 
 
 class _Ring:
-    """The program and its ring buffer. Needs libbpf, Linux 5.8 with BTF, CAP_BPF and CAP_PERFMON."""
+    """The BPF program and its ring buffer. Needs libbpf, Linux 5.8 with BTF, CAP_BPF and CAP_PERFMON."""
 
     _OBJECT = Path(__file__).with_name("kills.bpf.o")
-    _RECORD = struct.Struct("QQ16s")  # struct kill
+    _RECORD = struct.Struct("QQ16s")  # must match `struct kill` in kills.bpf.c
 
     def __init__(self) -> None:
         self._object = BpfObject(self._OBJECT)
@@ -149,13 +156,13 @@ class _Ring:
 
 
 class KillLog:
-    """Finds kills in the lines of the kernel's log. Pure."""
+    """Parses OOM kills from the lines of the kernel log. It does no I/O."""
 
     _REASON = re.compile(
         r"oom-kill:constraint=CONSTRAINT_(?P<constraint>\w+),.*?(?:oom_memcg=(?P<limit>.*?)|global_oom),task_memcg=(?P<cgroup>.*),"
         r"task=(?P<command>.*),pid=(?P<pid>\d+),uid=\d+"
     )
-    # Patterns that start with a literal are fast, even in a long log.
+    # This pattern starts with literal text, which keeps the search fast even in a long log.
     _KILLED = re.compile(r": Killed process (?P<pid>\d+) \((?P<command>.*?)\) total-vm")
     _KEPT = 100
 
@@ -181,13 +188,14 @@ class KillLog:
     def complete(self, kill: Kill) -> Kill:
         """Return `kill` with the details from the kernel log."""
         reason = self._reasons.get(kill.pid)
-        if reason is None or kill.command not in ("", reason.command):  # an earlier process had the same ID
+        # If the commands differ, the log entry is about an earlier process that had the same ID.
+        if reason is None or kill.command not in ("", reason.command):
             return kill
         return replace(reason, cgroup_id=kill.cgroup_id)
 
 
 class _KernelLog:
-    """The kernel's log from now on. Needs CAP_SYSLOG and the device."""
+    """Reads new lines of the kernel log from /dev/kmsg. Needs CAP_SYSLOG and access to that device."""
 
     def __init__(self) -> None:
         self._fd = os.open("/dev/kmsg", os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
@@ -213,9 +221,9 @@ class _KernelLog:
 
 
 class _SystemLog:
-    """The end of the kernel's log through syslog(2), which works in containers without the device. Needs CAP_SYSLOG.
+    """Reads the end of the kernel log through syslog(2), which works in containers without /dev/kmsg. Needs CAP_SYSLOG.
 
-    It cannot be waited for, so it only completes the kills that the program reports.
+    There is no file descriptor to wait on, so this class only adds details to the kills that the BPF program reports.
     """
 
     _READ_ALL, _SIZE = 3, 1 << 17
@@ -239,4 +247,4 @@ class _SystemLog:
         return self._kills.complete(kill)
 
     def close(self) -> None:
-        """Nothing is open."""
+        """Do nothing, because this class keeps no file open."""

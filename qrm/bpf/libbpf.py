@@ -1,6 +1,6 @@
-"""Calls into the system's libbpf 1.x, with errors that say what to do.
+"""Call the system's libbpf 1.x, and raise errors that suggest a remedy.
 
-The library is loaded at the first call, so the rest of `qrm` works without it. `maps` and `objects` build on this.
+The library is loaded at the first call, so the rest of `qrm` works without it. `maps` and `objects` use this module.
 """
 
 from __future__ import annotations
@@ -16,17 +16,17 @@ from typing import Any
 from qrm.errors import BpfError
 
 ENOTSUPP = 524
-"""An errno of the kernel that libc does not know: this type of map has no such command."""
+"""A kernel-internal errno that libc does not define. It means that this type of map does not support the command."""
 
 ON_RECORD = ctypes.CFUNCTYPE(c_int, c_void_p, c_void_p, c_size_t)
-"""The type `ring_buffer_sample_fn`."""
+"""The ctypes equivalent of libbpf's callback type `ring_buffer_sample_fn`."""
 
 _SONAME = "libbpf.so.1"
 _PRINT = ctypes.CFUNCTYPE(c_int, c_int, c_char_p, c_void_p)
 _WARNING = 0
-_LOG_LINES = 8  # the verifier's log ends with the reason
+_LOG_LINES = 8  # the last lines are enough, because the verifier's log ends with the reason for the failure
 
-# {name: (result, *arguments)}. All exist since libbpf 1.0.
+# The signatures of libbpf's functions, as {name: (result type, *argument types)}. All of them exist since libbpf 1.0.
 _FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "bpf_btf_get_next_id": (c_int, c_uint32, c_void_p),
     "bpf_link__destroy": (c_int, c_void_p),
@@ -81,9 +81,9 @@ _warnings = _Warnings()
 
 @cache
 def library() -> ctypes.CDLL:
-    """Return libbpf, for the functions that cannot fail.
+    """Load and return libbpf. Call its functions directly only if they cannot fail, and use `call` otherwise.
 
-    :raises BpfError: it is not installed; `errno` is ENOSYS
+    :raises BpfError: libbpf is not installed; `errno` is ENOSYS
     """
     try:
         loaded = ctypes.CDLL(_SONAME, use_errno=True)
@@ -98,11 +98,13 @@ def library() -> ctypes.CDLL:
 
 
 def call(function: str, *arguments: object, attempt: str, remedies: Mapping[int, str] | None = None) -> int:
-    """Call a function that fails with a negative errno or a null pointer, and return its result. Thread-safe.
+    """Call a libbpf function and return its result. Thread-safe.
 
-    :param attempt: what is attempted, for the message of an error
-    :param remedies: what to do about an errno, where this call has a better answer than the general one
-    :raises BpfError: the call failed; the message has the remedy, or else libbpf's last warnings
+    The function must signal failure by returning a negative errno or a null pointer.
+
+    :param attempt: a description of the operation, with which the error message starts
+    :param remedies: advice for the error message, by errno; it overrides the general advice in `_REMEDIES`
+    :raises BpfError: the call failed; the message contains the advice, or libbpf's last warnings if there is no advice
     """
     _warnings.lines = ()
     result: int | None = getattr(library(), function)(*arguments)
@@ -114,7 +116,10 @@ def call(function: str, *arguments: object, attempt: str, remedies: Mapping[int,
 
 
 def read_info(fd: int, info: ctypes.Structure, *, attempt: str) -> None:
-    """Fill `info`, which has the first fields of `bpf_map_info` or `bpf_prog_info`."""
+    """Fill `info` with information about a map or program.
+
+    :param info: a structure that declares the first fields of `bpf_map_info` or `bpf_prog_info`
+    """
     call("bpf_obj_get_info_by_fd", fd, ctypes.byref(info), ctypes.byref(c_uint32(ctypes.sizeof(info))), attempt=attempt)
 
 
@@ -122,12 +127,12 @@ def _describe(code: int) -> str:
     if code == ENOTSUPP:
         return "not supported by this kernel"
     text = ctypes.create_string_buffer(128)
-    library().libbpf_strerror(code, text, len(text))  # libbpf has codes of its own
+    library().libbpf_strerror(code, text, len(text))  # unlike os.strerror, this also knows libbpf's own error codes
     return text.value.decode(errors="replace")
 
 
 def _on_print(level: int, template: bytes, va_list: int) -> int:
-    """Keep warnings for the message of an error, instead of printing them."""
+    """Collect libbpf's warnings for use in an error message, instead of printing them."""
     if level == _WARNING:
         libc, text = ctypes.CDLL(None), c_char_p()
         if libc.vasprintf(ctypes.byref(text), template, c_void_p(va_list)) >= 0:

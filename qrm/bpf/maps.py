@@ -1,7 +1,7 @@
 """`HashMap`: a hash map in the kernel that other processes and BPF programs share.
 
 The map exists as long as a file descriptor, a program or a pin refers to it. A pin is a path on a BPF file system,
-usually below `/sys/fs/bpf`, which the kernel empties at boot.
+usually below `/sys/fs/bpf`. Pins do not survive a reboot.
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ from qrm.errors import BpfError
 
 
 class _Integer(NamedTuple):
-    """A type of keys or values."""
+    """The integer type of a map's keys or values."""
 
     name: str
     scalar: type[Any]
     """The type in `ctypes`."""
     code: str
-    """The type in `array`."""
+    """The type code for the `array` module."""
     lowest: int
     highest: int
 
@@ -74,13 +74,13 @@ _WRITE = {errno.E2BIG: "the map is full", errno.EPERM: "the map is read-only"}
 
 
 class _MapInfo(ctypes.Structure):
-    """The start of `bpf_map_info`."""
+    """The first fields of the kernel's `struct bpf_map_info`."""
 
     _fields_ = tuple((name, ctypes.c_uint32) for name in ("type", "id", "key_size", "value_size", "max_entries"))
 
 
 class HashMap:
-    """A BPF hash map with `u64` keys and `s64` values. Thread-safe, and a context manager that closes it.
+    """A BPF hash map with `u64` keys and `s64` values. Thread-safe. As a context manager, it closes the map on exit.
 
     Every method may raise `BpfError`. Keys and values that do not fit their type raise `OverflowError`.
 
@@ -90,9 +90,10 @@ class HashMap:
     """
 
     def __init__(self, fd: int, *, what: str = "the map") -> None:
-        """Take over the file descriptor `fd`, also if this raises. See `create` and `open_pinned`."""
+        """Take ownership of `fd`, which is closed if this constructor raises. See also `create` and `open_pinned`."""
         self._fd = fd
-        self._lock = threading.Lock()  # a descriptor that is closed during a call may come to mean another file
+        # The lock keeps `close` from running during a call. The descriptor's number could be reused for another file.
+        self._lock = threading.Lock()
         self._what = what
         try:
             info = _MapInfo()
@@ -105,7 +106,7 @@ class HashMap:
             self.close()
             raise
         self.id = int(info.id)
-        """The kernel's number for this map, which is never used again."""
+        """The kernel's ID of this map. The kernel does not reuse it for another map."""
         self.max_entries = int(info.max_entries)
         self.key_size, self.value_size = _KEY.size, _VALUE.size
 
@@ -129,7 +130,7 @@ class HashMap:
 
     @classmethod
     def open_pinned(cls, path: str) -> Self:
-        """Open the map that is pinned at `path`. File permissions are enough for this, without any capability.
+        """Open the map that is pinned at `path`. This needs only file permissions, not any capability.
 
         :param path: a file in a BPF file system, usually below /sys/fs/bpf
         :raises BpfError: `errno` is ENOENT if nothing is pinned there, and EINVAL if it is another type of map
@@ -139,9 +140,10 @@ class HashMap:
 
     @classmethod
     def open_or_create(cls, path: str, *, name: str, max_entries: int = 65536) -> Self:
-        """Open the map that is pinned at `path`, or create it and its folder. Any number of processes may try at once.
+        """Open the map that is pinned at `path`, or create a map and pin it there, creating missing folders.
 
-        An existing map keeps its size, and a map of another type is left alone.
+        Any number of processes may call this method concurrently. An existing map keeps its size. If the existing map
+        has another type, it is left unchanged and `BpfError` is raised.
 
         :param path: a file in a BPF file system, usually below /sys/fs/bpf
         :param name: shown by `bpftool`: 1 to 15 letters, digits, underscores or dots
@@ -156,14 +158,15 @@ class HashMap:
                     raise
             created = cls.create(name=name, max_entries=max_entries)
             try:
-                with suppress(OSError):  # the error of `pin` says more
+                with suppress(OSError):  # if this fails, `pin` fails too, with a more helpful error
                     os.makedirs(os.path.dirname(path), exist_ok=True)
                 created.pin(path)
             except BpfError as error:
                 created.close()
                 attempts -= 1
                 if error.errno != errno.EEXIST or not attempts:
-                    raise  # otherwise another process was faster: open its map
+                    raise
+                # Another process has pinned its map first. The next iteration opens that map.
             else:
                 return created
 
@@ -175,7 +178,7 @@ class HashMap:
         self._call("bpf_obj_pin", os.fsencode(path), attempt=f"pin at {path}", remedies=_PIN)
 
     def fileno(self) -> int:
-        """Return the file descriptor, which programs that use the map are loaded with."""
+        """Return the map's file descriptor, which is needed to load programs that use the map."""
         return self._fd
 
     def lookup(self, key: int) -> int | None:
@@ -191,7 +194,7 @@ class HashMap:
         """Write one entry.
 
         :param key: an integer that fits `u64`, such as a cgroup ID
-        :param value: replaces an existing value
+        :param value: the new value, which replaces any existing value
         """
         entry = (byref(_KEY.one(key)), byref(_VALUE.one(value)))
         self._call("bpf_map_update_elem", *entry, _CREATE_OR_REPLACE, attempt="write an entry", remedies=_WRITE)
@@ -204,11 +207,11 @@ class HashMap:
         return self._found("bpf_map_delete_elem", byref(_KEY.one(key)), attempt="delete an entry")
 
     def update_batch(self, entries: Mapping[int, int]) -> None:
-        """Write many entries, in their order, with one call (one by one before Linux 5.6).
+        """Write many entries in the given order with one system call, or one by one before Linux 5.6.
 
-        If this raises, the first entries may have been written.
+        If this method raises, the first entries may already have been written.
 
-        :param entries: values by key; other entries of the map stay
+        :param entries: values by key; other entries of the map are kept
         """
         if not entries:
             return
@@ -223,11 +226,11 @@ class HashMap:
                 self.update(key, value)
 
     def items(self) -> ItemsView[int, int]:
-        """Return a copy of all entries as pairs. It may lack those that are written or deleted at the same time."""
+        """Return a copy of all entries as pairs. Entries that are written or deleted concurrently may be missing."""
         try:
             return self._read_batches(min(self.max_entries, _BATCH)).items()
         except BpfError as error:
-            if error.errno == errno.ENOSPC:  # more entries share a bucket than a batch has room for
+            if error.errno == errno.ENOSPC:  # a hash bucket holds more entries than fit into one batch
                 return self._read_batches(self.max_entries).items()
             if error.errno not in _NO_BATCH:
                 raise
@@ -260,7 +263,11 @@ class HashMap:
         return found
 
     def _read_one_by_one(self) -> dict[int, int]:
-        """Before Linux 5.6. The walk starts again if the current key is deleted, so the number of steps is limited."""
+        """Read all entries without batch operations, which do not exist before Linux 5.6.
+
+        The kernel restarts the iteration if the current key is deleted. The number of steps is therefore limited, so
+        that the loop always ends.
+        """
         found: dict[int, int] = {}
         previous, key = None, _KEY.scalar()
         for _ in range(2 * self.max_entries):

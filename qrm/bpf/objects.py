@@ -21,12 +21,12 @@ _LOAD = {errno.EPERM: "this needs CAP_BPF and CAP_PERFMON, and a kernel that is 
 
 
 class BpfObject:
-    """Loads an object file. `close` detaches and unloads its programs. One thread at a time may use it.
+    """Loads a BPF object file. `close` detaches and unloads its programs. Only one thread at a time may use it.
 
     :param path: the output of `clang -target bpf`
-    :param maps: existing maps, which replace those that the file defines with these names
-    :param constants: the content of the section `.rodata`, which has the `const volatile` variables
-    :raises BpfError: the file is invalid or lacks one of `maps`, or the kernel refuses a program
+    :param maps: existing maps by name; each replaces the map with the same name in the object file
+    :param constants: the content of the section `.rodata`, which holds the `const volatile` variables
+    :raises BpfError: the file is invalid or lacks one of `maps`, or the kernel rejects a program
     """
 
     def __init__(self, path: Path, *, maps: Mapping[str, HashMap] | None = None, constants: bytes = b"") -> None:
@@ -43,7 +43,7 @@ class BpfObject:
             self._undo = undo.pop_all()
 
     def attach(self) -> None:
-        """Attach each program to the place that its section names. If one fails, the object is closed."""
+        """Attach each program to the hook that its section name specifies. If attaching fails, close this object."""
         try:
             for name, program in self._programs().items():
                 link = call("bpf_program__attach", program, attempt=f"attach the program {name!r} of {self._path.name}")
@@ -90,7 +90,8 @@ class BpfObject:
         if (key, value) != (existing.key_size, existing.value_size):  # libbpf does not check this
             expected = f"keys of {existing.key_size} and values of {existing.value_size} bytes"
             raise BpfError(errno.EINVAL, f"{attempt}: expected {expected}, found {key} and {value}")
-        call("bpf_map__set_pin_path", defined, None, attempt=attempt)  # or LIBBPF_PIN_BY_NAME would replace it again
+        # Clear the pin path. Otherwise, libbpf would replace a map that is declared with LIBBPF_PIN_BY_NAME again.
+        call("bpf_map__set_pin_path", defined, None, attempt=attempt)
         call("bpf_map__reuse_fd", defined, existing.fileno(), attempt=attempt)
 
 
@@ -108,7 +109,7 @@ class RingBuffer:
         return self._fd
 
     def read(self) -> list[bytes]:
-        """Return the records since the last call, without waiting; none after `close`."""
+        """Return the records that arrived since the last call, without blocking. The list is empty after `close`."""
         if self._ring is not None:
             call("ring_buffer__consume", self._ring, attempt="read a ring buffer")
         records, self._records = self._records, []
@@ -125,7 +126,7 @@ class RingBuffer:
 
 
 class _ProgramInfo(ctypes.Structure):
-    """The start of `bpf_prog_info`."""
+    """The first fields of the kernel's `struct bpf_prog_info`."""
 
     _fields_ = (
         ("_other_fields", ctypes.c_uint8 * 52),
@@ -149,11 +150,11 @@ def programs_using(map_id: int) -> list[str]:
         try:
             fd = call("bpf_prog_get_fd_by_id", program_id, attempt="open a program")
         except BpfError as error:
-            if error.errno == errno.ENOENT:  # it has just been unloaded
+            if error.errno == errno.ENOENT:  # the program has just been unloaded
                 continue
             raise
         try:
-            maps = (ctypes.c_uint32 * 64)()  # the kernel's limit per program
+            maps = (ctypes.c_uint32 * 64)()  # the kernel allows at most 64 maps per program
             info = _ProgramInfo(nr_map_ids=len(maps), map_ids=ctypes.addressof(maps))
             read_info(fd, info, attempt="read a program")
             if map_id in maps[: info.nr_map_ids]:

@@ -1,8 +1,8 @@
-"""The demo: see who is killed when memory runs out, first as Linux decides and then by priority.
+"""A demo that shows which process is killed when memory runs out, first without and then with priorities.
 
-`story` has the first two parts and their checks, `view` shows them, and `sandbox` runs small programs under a memory
-limit of their own, also for tests. `pinned_map` is the third part: it restarts an agent (`map_agent`) whose BPF map is
-pinned on a private file system (`bpffs`). The demo needs the `demo` extra (rich).
+`story` runs and checks the first two parts, and `view` displays them. `sandbox` runs small programs under a separate
+memory limit, and is also used by tests. `pinned_map` is the third part: it restarts an agent (`map_agent`) whose BPF
+map is pinned on a private file system (`bpffs`). The demo needs the `demo` extra (rich).
 """
 
 from informers.support import needs_extra

@@ -1,4 +1,7 @@
-"""A BPF file system that is mounted nowhere, so that the demo can neither touch another pin nor leave one behind."""
+"""A private BPF file system for the demo.
+
+The file system is not mounted anywhere, so the demo cannot touch existing pins and cannot leave its own pins behind.
+"""
 
 from __future__ import annotations
 
@@ -21,10 +24,11 @@ _REMEDIES = {
 
 @contextmanager
 def private_bpffs() -> Iterator[int]:
-    """Create an empty BPF file system, and yield a file descriptor of its root, which is at `/proc/self/fd/NUMBER`.
+    """Create an empty BPF file system, and yield a file descriptor of its root directory.
 
-    The kernel removes the file system and its pins when the last copy of the descriptor is closed, which also happens
-    when the processes that have one are killed. See fsmount(2).
+    The root directory is accessible as `/proc/self/fd/NUMBER`. The kernel removes the file system and its pins when the
+    last copy of the descriptor is closed. This also happens if the processes that hold a copy are killed. See
+    fsmount(2).
 
     :raises BpfError: the kernel has no BPF file system, or this process may not create one
     """

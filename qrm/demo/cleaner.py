@@ -1,4 +1,7 @@
-"""Removes a cgroup with all that runs in it, as soon as the standard input ends: also when its parent was killed."""
+"""A script that removes a cgroup and kills its processes as soon as the script's standard input is closed.
+
+The standard input is a pipe from the parent process, so the cleanup also happens if the parent is killed.
+"""
 
 import contextlib
 import os

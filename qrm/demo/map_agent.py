@@ -1,8 +1,8 @@
 """The agent of the demo, as a process: `python -m qrm.demo.map_agent PODS_FILE PIN CGROUP`.
 
-It is the `Agent` of `pysedna qrm --backend map`, with two differences that keep it from affecting the machine: it looks
-for containers only below CGROUP, and it attaches no program, so the kernel does not act on its map. It prints "ready"
-when the map has the priorities of the pods, and runs until its standard input ends.
+It runs the same `Agent` as `pysedna qrm --backend map`, with two differences that keep it from affecting the machine.
+It looks for containers only below CGROUP, and it attaches no BPF program, so the kernel does not act on its map. It
+prints "ready" once the map contains the priorities of the pods, and runs until its standard input is closed.
 """
 
 from __future__ import annotations

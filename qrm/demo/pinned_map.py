@@ -1,7 +1,7 @@
-"""The last part of the demo: an agent writes priorities to a pinned BPF map, and the entries survive its restart.
+"""The last part of the demo: an agent writes priorities to a pinned BPF map, and the entries survive an agent restart.
 
-The agent is a process of its own (`map_agent`). This process opens the map only to read it, so while no agent runs,
-nothing but the pin keeps the map alive.
+The agent runs in a separate process (`map_agent`). The demo process keeps the map open only while it reads the entries.
+So while no agent is running, only the pin keeps the map alive.
 """
 
 from __future__ import annotations
@@ -49,16 +49,16 @@ class Reading:
 
     map_id: int
     entries: Mapping[int, int]
-    """{cgroup ID: priority}"""
+    """The entries of the map, as {cgroup ID: priority}."""
 
 
 def show_pinned_map(console: Console) -> None:
     """Restart an agent, check the map at each step, and print its entries.
 
-    :raises QrmError: this machine lacks something, or the map did not have the expected entries
+    :raises QrmError: this machine does not meet a requirement, or the map did not have the expected entries
     """
     with private_bpffs() as bpffs, _containers() as (cgroup, containers):
-        HashMap.create(name="probe", max_entries=1).close()  # says what is missing, such as libbpf
+        HashMap.create(name="probe", max_entries=1).close()  # fail early with a clear error, e.g. if libbpf is missing
         pin = f"/proc/self/fd/{bpffs}/oom_priority"
         changed = _PRIORITIES | {_CHANGED_POD: _CHANGED_PRIORITY}
         with _agent(_pods(_PRIORITIES, containers), pin, cgroup, bpffs):
@@ -66,7 +66,7 @@ def show_pinned_map(console: Console) -> None:
         readings.append(_read(pin))
         with _agent(_pods(changed, containers), pin, cgroup, bpffs):
             readings.append(_read(pin))
-        # The ID of a cgroup is its inode number. Before Linux 5.5, the upper half of the ID is a generation.
+        # The ID of a cgroup is its inode number. Before Linux 5.5, the upper 32 bits hold the inode's generation.
         pods = {os.stat(f"{cgroup}/{container}").st_ino: pod for pod, container in containers.items()}
     names = {key: pods.get(key) or pods.get(key & 0xFFFFFFFF, "unknown") for each in readings for key in each.entries}
     for moment, reading, expected in zip(_MOMENTS, readings, (_PRIORITIES, _PRIORITIES, changed), strict=True):
@@ -79,7 +79,7 @@ def show_pinned_map(console: Console) -> None:
 
 @contextmanager
 def _containers() -> Iterator[tuple[str, dict[str, str]]]:
-    """Create an empty cgroup for the container of each pod. Yields their parent, and {pod: container ID}."""
+    """Create an empty cgroup for the container of each pod, and yield the parent cgroup and {pod: container ID}."""
     containers = {pod: secrets.token_hex(32) for pod in _PRIORITIES}
     with temporary_cgroup(cgroup_hierarchies().map) as parent:
         try:
@@ -108,7 +108,7 @@ def _pods(priorities: Mapping[str, int], containers: Mapping[str, str]) -> dict[
 
 @contextmanager
 def _agent(pods: Mapping[str, Any], pin: str, cgroup: str, bpffs: int) -> Iterator[None]:
-    """Start an agent, and wait until it has written the priorities. The end of the block kills it with SIGKILL."""
+    """Start an agent, and wait until it has written the priorities. Kill it with SIGKILL when the `with` block ends."""
     with tempfile.TemporaryFile("w") as file, tempfile.TemporaryFile("w+") as log:
         print(json.dumps(pods), file=file, flush=True)
         with subprocess.Popen(

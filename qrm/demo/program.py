@@ -1,6 +1,7 @@
-"""Uses memory: as many MiB as the first argument says, and more for each line "MIB SECONDS" on its standard input.
+"""A script that allocates memory for the demo.
 
-It is started with `python -I -S` on this file, so that it is small itself.
+It first allocates the number of MiB given as its first argument. For each line "MIB SECONDS" on its standard input, it
+then allocates MIB more over that many seconds. It is started with `python -I -S`, which keeps the interpreter small.
 """
 
 import sys
@@ -8,7 +9,7 @@ import time
 
 
 def main() -> None:
-    """Allocate, say so, and grow on demand until the standard input ends."""
+    """Allocate the initial memory, print "ready", and allocate more on request until the standard input is closed."""
     memory = [b"x" * (int(sys.argv[1]) << 20)]
     print("ready", flush=True)
     for line in sys.stdin:

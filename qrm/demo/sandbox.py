@@ -1,4 +1,4 @@
-"""`Sandbox`: small programs that share a memory limit of their own, like the pods of a node."""
+"""`Sandbox`: runs small programs under a shared memory limit, like the pods of a node."""
 
 from __future__ import annotations
 
@@ -26,9 +26,9 @@ _INTERPRETER = 8
 
 
 class Sandbox:
-    """A cgroup with a memory limit. Each program in it has a cgroup of its own, named like that of a container.
+    """A cgroup with a memory limit. Each program runs in a child cgroup that is named like a container's cgroup.
 
-    It is removed with all its programs when the `with` block ends, or when this process is killed.
+    The cgroup is removed and its programs are killed when the `with` block ends, or when this process is killed.
 
     :param limit: bytes of memory that all programs may use together
     :raises QrmError: this process may not create such a cgroup
@@ -81,14 +81,14 @@ class Sandbox:
         return Pod("demo", name, uid=container, annotations=annotations_for(priority), containers={"main": container})
 
     def grow(self, name: str, mib: int, seconds: float) -> None:
-        """Let a program use `mib` MiB more, over this time. Nothing happens if it has been killed."""
+        """Make a program allocate `mib` more MiB over `seconds` seconds. Do nothing if the program has been killed."""
         if stream := self._programs[name].stdin:
             with contextlib.suppress(BrokenPipeError):
                 stream.write(f"{mib} {seconds}\n".encode())
                 stream.flush()
 
     def wait(self, timeout: float) -> list[str]:
-        """Return the programs that have been killed since the last call, as soon as there is one."""
+        """Wait up to `timeout` seconds for a kill, and return the names of the programs killed since the last call."""
         killed = []
         for key, _ in self._ends.select(timeout):
             self._ends.unregister(key.fileobj)
@@ -138,7 +138,7 @@ def _create(root: Path, limit: int) -> None:
         control.write_text("+memory")
     root.mkdir()
     (root / ("memory.max" if unified else "memory.limit_in_bytes")).write_text(str(limit))
-    # Swapped memory would not count, and the limit would never be reached.
+    # Disable swap. Swapped-out memory would not count towards the limit, so the limit would never be reached.
     swap = root / ("memory.swap.max" if unified else "memory.swappiness")
     if swap.exists():
         swap.write_text("0")
@@ -149,6 +149,6 @@ def _create(root: Path, limit: int) -> None:
 def _python(script: str, *arguments: str, cgroup: str | None = None) -> subprocess.Popen[bytes]:
     """Start a script of this directory, in a session of its own so that Ctrl-C does not reach it."""
     command = [sys.executable, "-I", "-S", str(Path(__file__).with_name(script)), *arguments]
-    if cgroup:  # it enters the cgroup first, so that all its memory counts
+    if cgroup:  # join the cgroup before Python starts, so that all of the script's memory is charged to the cgroup
         command = ["/bin/sh", "-c", 'echo $$ > "$0/cgroup.procs" && exec "$@"', cgroup, *command]
     return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True)

@@ -1,4 +1,4 @@
-"""The demo: four small programs share 200 MiB. First Linux alone decides who is killed, then the priorities count.
+"""The demo: four small programs share 200 MiB. Linux chooses OOM victims first without and then with priorities.
 
 `pinned_map` has the third part, which shows the priorities in a BPF map.
 """
@@ -22,9 +22,9 @@ from qrm.oom.score_adj import ScoreAdjuster
 _LIMIT = 200
 _SHOP, _SHOP_NEEDS = "web shop", 142
 _MARGIN = 4
-"""MiB: the sizes of the programs are not exact."""
+"""Extra MiB that the shop may allocate, because the sizes of the programs are not exact."""
 _PROGRAMS = {_SHOP: (150, 50), "search": (50, 45), "report": (-20, 40), "backup": (-80, 30)}
-"""{name: (priority, MiB)}"""
+"""The programs of the demo, as {name: (priority, initial size in MiB)}."""
 _BACKENDS = """\
 Part 2 used the backend oom-score-adj, which works on every kernel. Part 3
 used the backend map, which changes who is killed only on a kernel with the
@@ -32,21 +32,21 @@ hook bpf_oom_evaluate_task."""
 _ORDINALS = ("first", "second", "third", "last")
 _FRAME = 0.1
 _LARGEST_STEP = 10
-"""MiB per frame: less than a kill frees."""
+"""The most MiB by which the shop grows per frame. It is less than the memory that one kill frees."""
 _TIMEOUT = 60.0
 
 
 @dataclass(frozen=True, slots=True)
 class _Day:
-    """A part of the story: the shop grows until it has what it needs or is killed."""
+    """One part of the demo, in which the shop grows until it has the memory that it needs or is killed."""
 
     title: str
     priorities: bool
     beginning: str
     reason: str
-    """Why the kernel kills the program that it kills."""
+    """The explanation that is shown for the kernel's choice of victim."""
     expected: tuple[str, ...]
-    """Who is killed, in this order."""
+    """The programs that the kernel is expected to kill, in order."""
     ending: str
 
 
@@ -71,12 +71,13 @@ _DAYS = (
 
 
 def run(console: Console, *, seconds: float = 20.0) -> int:
-    """Run the demo, and check the outcome of each step. Returns the exit code: 0 if all parts worked, otherwise 1.
+    """Run the demo, check the outcome of each step, and return the exit code: 0 if all parts worked, otherwise 1.
 
-    It needs Linux and root, and changes nothing outside its own cgroups and its own BPF file system, which are removed
-    however it ends. If a part cannot run on this machine, the demo says why and continues with the other backend.
+    The demo needs Linux and root. It changes nothing outside its own cgroups and its own BPF file system, which are
+    removed no matter how the demo ends. If a part cannot run on this machine, the demo prints the reason and continues
+    with the other backend.
 
-    :param seconds: how long it takes, about
+    :param seconds: the approximate duration of the demo
     """
     console.print("\nWho is killed when memory runs out?\n", style="bold", highlight=False)
     worked = [
@@ -94,7 +95,7 @@ def run(console: Console, *, seconds: float = 20.0) -> int:
 
 
 def _attempt(console: Console, subject: str, show: Callable[[], None]) -> bool:
-    """Show the demo of one backend, or why it failed. Returns whether it worked."""
+    """Run the demo of one backend, and return whether it worked. If it fails, print the reason."""
     try:
         show()
     except QrmError as error:
@@ -126,7 +127,8 @@ def _play(day: _Day, console: Console, seconds: float) -> None:
         end = time.monotonic() + _TIMEOUT
         while _SHOP not in killed and box.used(_SHOP) < _SHOP_NEEDS:
             view(_rows(day, box, killed), note)
-            # One step per frame, so that a pause of this process cannot let the shop cause two kills in a row.
+            # Request only one step of growth per frame. If the shop grew on its own while this process was paused, it
+            # could cause a second kill before the adjuster has reacted to the first.
             if more := min(step, missing):
                 box.grow(_SHOP, more, _FRAME)
                 missing -= more

@@ -1,4 +1,4 @@
-"""Shows the programs of the demo and their memory: a live picture in a terminal, plain lines elsewhere."""
+"""Display the demo's programs and their memory use: as a live chart in a terminal, and as plain lines elsewhere."""
 
 from __future__ import annotations
 
@@ -19,37 +19,37 @@ _EIGHTHS = " ▏▎▍▌▋▊▉"
 _COLORS = ("green", "cyan", "blue", "magenta")
 _WIDTH = 76
 _LINES = 2
-"""Height of the text, which must not move the picture."""
+"""The number of lines reserved for the note. The height is fixed so that a longer note does not move the chart."""
 
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """A program, as it is shown."""
+    """The displayed state of one program."""
 
     name: str
     priority: int | None
     used: int
-    """MiB"""
+    """The memory that the program uses, in MiB."""
     killed: str = ""
-    """When it was killed, such as "first"; empty if it is running."""
+    """The program's position in the order of kills, such as "first"; empty if the program is running."""
 
 
 class View(Protocol):
-    """Shows the programs, and what happens to them. It is called many times per second."""
+    """A function that displays the programs and a note about what is happening. It is called many times per second."""
 
     def __call__(self, rows: Sequence[Row], note: str) -> None: ...
 
 
 @contextlib.contextmanager
 def live(console: Console, title: str, limit: int) -> Iterator[View]:
-    """Show a picture that moves. The last one stays on the screen."""
+    """Yield a view that redraws a chart in place. The last frame stays on the screen."""
     with Live(console=console, auto_refresh=False) as display:
         yield lambda rows, note: display.update(_picture(title, limit, rows, note), refresh=True)
 
 
 @contextlib.contextmanager
 def plain(console: Console, title: str, _limit: int) -> Iterator[View]:
-    """Print each new line, with the memory that the programs use."""
+    """Yield a view that prints each line of the note once, followed by the memory that the programs use."""
     known: set[str] = set()
 
     def show(rows: Sequence[Row], note: str) -> None:
@@ -64,7 +64,7 @@ def plain(console: Console, title: str, _limit: int) -> Iterator[View]:
 
 
 def print_part(console: Console, title: str, content: RenderableType) -> None:
-    """Print a part of the demo that does not move, in the style of `live` in a terminal and of `plain` elsewhere."""
+    """Print a static part of the demo, in the style of `live` in a terminal and in the style of `plain` elsewhere."""
     if console.is_terminal:
         console.print(_panel(title, content))
         return

@@ -1,1 +1,1 @@
-"""Evictions: the kubelet ends pods before the kernel has to kill any, and it does not know their OOM priorities."""
+"""Pod evictions. The kubelet often evicts pods before the kernel has to kill any, and ignores their OOM priorities."""

@@ -1,4 +1,4 @@
-"""Explain which pod the kubelet would evict next, whether that agrees with the priorities, and what to do if not."""
+"""Explain the kubelet's eviction order, whether it agrees with the OOM priorities, and what to do if it does not."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from qrm.oom.explain import table
 
 
 def explain_evictions(pods: Iterable[PodInfo], *, evict_below: int | None = None) -> str:
-    """Return the kubelet's order as a text for people.
+    """Return a human-readable description of the order in which the kubelet would evict the pods.
 
     :param pods: the running pods, with the memory that they use
-    :param evict_below: the bytes of available memory below which the agent evicts; None if it does not
+    :param evict_below: the agent evicts when fewer bytes of memory are available; None if the agent does not evict
     """
     pods = list(pods)
     order = kubelet_order(pods)

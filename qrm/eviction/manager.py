@@ -1,6 +1,6 @@
-"""`EvictionManager`: reports the kubelet's evictions and, if asked to, evicts the least important pod before it does.
+"""`EvictionManager`: reports the kubelet's evictions, and can evict the least important pod before the kubelet acts.
 
-It has its own thread, so a slow API server never delays the agent's reaction to a kill.
+The manager has its own thread, so a slow API server never delays the agent's reaction to an OOM kill.
 """
 
 from __future__ import annotations
@@ -23,23 +23,23 @@ from qrm.reports import Record
 from workqueue.clock import Clock, MonotonicClock
 
 POLL_SECONDS = 1.0
-"""The time between two measurements. The kubelet measures every 10 s."""
+"""The time between two measurements of the available memory. The kubelet measures every 10 s."""
 
 _TIMEOUT_SECONDS = 5.0
 _log = logging.getLogger(__name__)
 
 
 class EvictionKind(NamedTuple):
-    """What evictions are counted by."""
+    """The labels by which evictions are counted."""
 
     by: str
-    """"agent" or "kubelet"."""
+    """Who evicted the pod: "agent" or "kubelet"."""
     in_order: bool
     """False if a less important pod was still running, and should have been evicted instead."""
 
 
 class EvictionManager:
-    """Watches the pods of a node for evictions. Start it before `pods`, and only once.
+    """Watches the pods of a node for evictions. Start the manager only once, and before starting the source `pods`.
 
     :param evict_below: evict when fewer bytes of memory are available; None to only report the kubelet's evictions
     """
@@ -67,12 +67,12 @@ class EvictionManager:
         self._condition = threading.Condition()  # guards the attributes below
         self._stopping = False
         self._pods: dict[str, PodInfo] = {}
-        self._deleted: dict[str, PodInfo] = {}  # no longer on the API server, but they may still hold memory
+        self._deleted: dict[str, PodInfo] = {}  # pods that are gone from the API server, but may still hold memory
         kinds = (EvictionKind("agent", True), EvictionKind("kubelet", True), EvictionKind("kubelet", False))
         self._counts = dict.fromkeys(kinds, 0)
 
     def start(self) -> None:
-        """Start to watch, and to evict if that is enabled."""
+        """Start watching the pods, and start the eviction thread if `evict_below` is set."""
         self._registration = self._source.add_handler(self._on_event)
         if self._evict_below is not None:
             self._thread.start()
@@ -91,7 +91,7 @@ class EvictionManager:
             return dict(self._counts)
 
     def check(self) -> str:
-        """Return why no pod is evicted, if there is a reason other than enough memory.
+        """Return why the agent is not evicting: evictions are disabled or on hold. Otherwise return "".
 
         :raises QrmError: evictions are enabled, but do not work
         """
@@ -131,7 +131,7 @@ class EvictionManager:
             self._problem = problem
             with self._condition:
                 if not self._stopping:
-                    # A request that failed may have evicted its pod. The pause lets the cache show that.
+                    # A failed request may still have evicted its pod. Wait longer, so that the cache can catch up.
                     self._clock.wait(self._condition, RETRY_SECONDS if problem else POLL_SECONDS)
                 if self._stopping:
                     return
@@ -159,13 +159,13 @@ class EvictionManager:
                 hold = f"memory is low, but {choice.reason}"
             else:
                 self._evict(choice, pods, memory.available)
-                return  # keeps the last reason, so that each retry does not log it again
+                return  # leave `_hold` unchanged, so that the same reason is not logged again after each retry
         if hold and hold != self._hold:
             _log.info("%s", hold)
         self._hold = hold
 
     def _present(self) -> list[PodInfo]:
-        """Return the pods on the node. A pod that was deleted by force counts until its memory is free."""
+        """Return the pods on the node. A force-deleted pod is included until its memory has been freed."""
         with self._condition:
             pods, deleted = list(self._pods.values()), dict(self._deleted)
         if not deleted:
@@ -177,7 +177,7 @@ class EvictionManager:
         return pods + [info for uid, info in deleted.items() if uid not in freed]
 
     def _check_access(self) -> None:
-        """Raise QrmError if the right to evict is missing, so that this is known before memory is low."""
+        """Raise QrmError if the agent lacks permission to evict pods, so that this is noticed before memory is low."""
         if not self._allowed:
             action = {"verb": "create", "resource": "pods", "subresource": "eviction"}
             reviews = self._client.resource("authorization.k8s.io/v1", "SelfSubjectAccessReview")
@@ -199,12 +199,12 @@ class EvictionManager:
         }
         try:
             self._client.resource(POD).create(eviction, subresource="eviction", timeout=_TIMEOUT_SECONDS)
-        except (NotFoundError, ConflictError):  # it is gone, or another pod has its name
+        except (NotFoundError, ConflictError):  # the pod is gone, or was replaced by a pod with the same name
             self._policy.refused(victim, now)
         except ApiError as error:
             if self._policy.refused(victim, now):
                 self._warn(victim, "EvictionBlocked", f"memory is low, but {victim} cannot be evicted: {error.message}")
-            if not isinstance(error, TooManyRequestsError):  # the answer of a PodDisruptionBudget
+            if not isinstance(error, TooManyRequestsError):  # 429 means that a PodDisruptionBudget blocks the eviction
                 raise
         else:
             self._policy.evicted(victim, pods, now)

@@ -1,4 +1,4 @@
-"""Measure memory as the kubelet does for evictions, from the cgroups. Nothing is changed.
+"""Measure memory from the cgroups, in the same way as the kubelet does for evictions. This module only reads.
 
 The kubelet counts the working set: the memory that is charged to a cgroup, without the inactive page cache.
 """
@@ -41,9 +41,10 @@ class MemoryMeter:
     def node(self, pods: Collection[PodInfo]) -> Memory:
         """Return the smaller of the kubelet's signals `memory.available` and `allocatableMemory.available`.
 
-        The second is what the limit of all pods leaves, which `kubeReserved` and `systemReserved` lower.
+        `allocatableMemory.available` is the memory left under the limit of the kubepods cgroup, which contains all
+        pods. The kubelet settings `kubeReserved` and `systemReserved` lower this limit.
 
-        :raises QrmError: none of `pods` has a cgroup, so the one of all pods is unknown
+        :raises QrmError: none of `pods` has a cgroup, so the kubepods cgroup cannot be located
         :raises OSError: a cgroup cannot be read
         """
         if self._kubepods is None:
@@ -55,18 +56,22 @@ class MemoryMeter:
         return Memory(min(self._capacity - _working_set(self._root), limit - _working_set(self._kubepods)), limit)
 
     def pods(self, pods: Collection[PodInfo]) -> list[PodInfo]:
-        """Return `pods` with the memory that they use. Those that do not run here are returned as they are."""
+        """Return `pods` with `used` set to their working set. Pods without a cgroup here are returned unchanged."""
         used = {}
         for uid, cgroup in self._cgroups(pods).items():
             try:
                 used[uid] = _working_set(cgroup)
             except OSError as error:
-                if error.errno not in (errno.ENOENT, errno.ENODEV):  # otherwise the pod has just ended
+                if error.errno not in (errno.ENOENT, errno.ENODEV):  # these two errors mean that the pod has just ended
                     raise
         return [replace(info, used=used.get(info.pod.uid, info.used)) for info in pods]
 
     def _cgroups(self, pods: Collection[PodInfo]) -> dict[str, Path]:
-        """Return the cgroups of the pods by UID. Without a running container, a pod is found by its UID."""
+        """Return the cgroups of the pods, as {UID: path}.
+
+        A pod's cgroup is the parent of its containers' cgroups. If the pod has no running container, the cgroup is
+        found by the UID in its name.
+        """
         uids = {container: info.pod.uid for info in pods for container in info.pod.containers.values()}
         found = {uids[container]: Path(path).parent for container, path in self._finder.find(uids).items()}
         if self._kubepods is None and found:
@@ -94,13 +99,13 @@ def _pod_cgroups(parent: Path) -> Iterator[tuple[str, Path]]:
 def _working_set(cgroup: Path) -> int:
     stat = {name: int(value) for name, value in map(str.split, (cgroup / "memory.stat").read_text().splitlines())}
     usage = _number(cgroup, "memory.current", "memory.usage_in_bytes")
-    if usage is None:  # the root of cgroup v2
+    if usage is None:  # the root cgroup of cgroup v2 has no memory.current
         usage = stat["anon"] + stat["file"]
     return max(0, usage - stat.get("total_inactive_file", stat["inactive_file"]))
 
 
 def _number(cgroup: Path, *names: str) -> int | None:
-    """Return the number in the first of these files that exists; None if there is none, or if it says `max`."""
+    """Return the number in the first of these files that exists, or None if no file exists or its content is `max`."""
     for name in names:
         with contextlib.suppress(FileNotFoundError):
             text = (cgroup / name).read_text().strip()

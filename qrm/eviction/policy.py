@@ -1,8 +1,9 @@
-"""`EvictionPolicy`: which pod the agent evicts when memory is low, and when it must not evict any. It does no I/O.
+"""`EvictionPolicy`: decides which pod the agent evicts when memory is low, and when it must wait. It does no I/O.
 
-Only one pod is ever a candidate: the kubelet's first choice among those with the lowest priority. If it cannot be
-evicted, the agent evicts nothing, and the kubelet protects the node as it would without the agent. Tenants can create
-every obstacle to an eviction, so passing over a pod would let them choose another victim.
+There is only ever one candidate: among the pods with the lowest priority, the pod that the kubelet would evict first.
+If the candidate cannot be evicted, the agent evicts nothing, and the kubelet protects the node as it would without the
+agent. The agent does not move on to the next pod, because tenants can block the eviction of their own pods, for example
+with a PodDisruptionBudget. Moving on would let a tenant redirect the eviction to another pod.
 """
 
 from __future__ import annotations
@@ -16,16 +17,19 @@ from qrm.eviction.ranking import PodInfo, kubelet_order
 from qrm.qos import IGNORED
 
 GRACE_SECONDS = 10
-"""The longest grace period of an evicted pod, which may go on allocating. The kubelet would give it next to none."""
+"""The longest grace period that the agent gives an evicted pod.
+
+The period is short because the pod may keep allocating memory. The kubelet would give the pod almost no grace period.
+"""
 
 WINDOW_SECONDS = 300.0
-"""How long an eviction is remembered. The kubelet reports memory pressure for as long after it has ended."""
+"""How long an eviction is remembered. The kubelet also takes this long to clear the MemoryPressure condition."""
 
 MAX_EVICTIONS = 5
-"""The most evictions within `WINDOW_SECONDS`."""
+"""The maximum number of evictions within `WINDOW_SECONDS`."""
 
 RETRY_SECONDS = 10.0
-"""The time before a refused eviction is tried again."""
+"""The time before a rejected eviction is tried again."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,24 +43,30 @@ class Hold:
 class _Eviction:
     at: float
     controller: tuple[str, str]
-    """The namespace and the UID. Any pod can claim any UID as that of its controller."""
+    """The namespace and the UID of the victim's controller.
+
+    The namespace is included because a pod in any namespace can put any UID into its owner reference.
+    """
     present: frozenset[str]
-    """The UIDs of the pods that were on the node. Any other pod of the same controller is a replacement."""
+    """The UIDs of the pods that were on the node at the time. A later pod of the same controller is a replacement."""
 
 
 class EvictionPolicy:
     """Chooses victims, and remembers recent evictions. Not thread-safe.
 
-    Each method takes `pods`, which are all pods on the node, or `now`, the seconds of a monotonic clock.
+    In all methods, `pods` must be all pods on the node, and `now` is the time of a monotonic clock in seconds.
     """
 
     def __init__(self) -> None:
         self._evictions: deque[_Eviction] = deque(maxlen=MAX_EVICTIONS)
         self._last_victim = ""
-        self._refused_at: dict[str, float] = {}
+        self._rejected_at: dict[str, float] = {}
 
     def choose(self, pods: Collection[PodInfo], now: float) -> PodInfo | Hold:
-        """Return the pod to evict, given that memory is low. Among equal priorities, the kubelet's order decides."""
+        """Return the pod to evict, or a `Hold` if no pod should be evicted now. Call this method when memory is low.
+
+        Among pods with equal priority, the kubelet's order decides.
+        """
         self._forget(pods, now)
         for info in pods:
             if info.pod.uid == self._last_victim and not info.ended:
@@ -78,24 +88,25 @@ class EvictionPolicy:
         self._evictions.append(_Eviction(now, (victim.pod.namespace, victim.controller), present))
 
     def refused(self, victim: PodInfo, now: float) -> bool:
-        """Remember that the eviction of `victim` has failed, and return whether that was the first time."""
-        first = victim.pod.uid not in self._refused_at
-        self._refused_at[victim.pod.uid] = now
+        """Remember that the eviction of `victim` has failed, and return whether it is the pod's first such failure."""
+        first = victim.pod.uid not in self._rejected_at
+        self._rejected_at[victim.pod.uid] = now
         return first
 
     def _forget(self, pods: Collection[PodInfo], now: float) -> None:
         while self._evictions and now - self._evictions[0].at >= WINDOW_SECONDS:
             self._evictions.popleft()
         present = {info.pod.uid for info in pods}
-        self._refused_at = {uid: at for uid, at in self._refused_at.items() if uid in present}
+        self._rejected_at = {uid: at for uid, at in self._rejected_at.items() if uid in present}
 
     def _obstacle(self, info: PodInfo, now: float) -> str:
-        """Return why a pod cannot be evicted now; "" if it can."""
+        """Return the reason why a pod cannot be evicted now, or "" if it can be evicted."""
         if info.critical:
             return "is critical or static"
-        if info.terminating and info.grace_seconds <= GRACE_SECONDS:  # an eviction shortens a longer grace period
+        # A terminating pod with a longer grace period is still evicted, because the eviction shortens that period.
+        if info.terminating and info.grace_seconds <= GRACE_SECONDS:
             return "is already terminating"
-        if now - self._refused_at.get(info.pod.uid, -math.inf) < RETRY_SECONDS:
+        if now - self._rejected_at.get(info.pod.uid, -math.inf) < RETRY_SECONDS:
             return "could not be evicted"
         if info.controller and any(
             eviction.controller == (info.pod.namespace, info.controller) and info.pod.uid not in eviction.present

@@ -1,7 +1,8 @@
 """The order in which the kubelet evicts pods when memory is low, and whether it agrees with the OOM priorities.
 
-The rule is `rankMemoryPressure` in the kubelet's `pkg/kubelet/eviction`: first the pods that use more memory than they
-request, then by PriorityClass, then by how much they exceed their request. Critical pods are never evicted.
+The rule is `rankMemoryPressure` in the kubelet's `pkg/kubelet/eviction`. Pods that use more memory than they request
+are evicted first. Ties are broken by PriorityClass, and then by the amount by which a pod exceeds its request. Critical
+pods are never evicted.
 """
 
 from __future__ import annotations
@@ -16,35 +17,35 @@ from qrm.pods import STATUS_KEYS, Pod
 from qrm.qos import IGNORED
 
 _CRITICAL = 2_000_000_000  # the value of system-cluster-critical
-_EMPTY = 1 << 20  # a cgroup with only a pause container, or with no process, uses less
+_EMPTY = 1 << 20  # a pod's cgroup uses fewer bytes than this if it has only the pause container, or no process
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PodInfo:
-    """A pod, with all that matters for its eviction."""
+    """A pod, together with the details that matter for its eviction."""
 
     pod: Pod
     used: int = 0
     """The working set of the pod's cgroup, in bytes."""
     request: int = 0
-    """The bytes of memory that the node has granted."""
+    """The memory request that the node has granted to the pod, in bytes."""
     class_value: int = 0
-    """The value of its PriorityClass, `spec.priority`."""
+    """The value of the pod's PriorityClass, `spec.priority`."""
     static: bool = False
     controller: str = ""
-    """The UID of the object that replaces the pod when it is gone; "" if there is none."""
+    """The UID of the pod's controller, which replaces the pod when it is gone; "" if the pod has no controller."""
     grace_seconds: int = 30
-    """The grace period that it has been deleted with, or else the one that it asks for."""
+    """The grace period of the deletion if the pod is terminating, otherwise its `terminationGracePeriodSeconds`."""
     running: bool = True
-    """Whether the status names a running container."""
+    """Whether the pod's status lists a running container."""
     terminating: bool = False
-    """Whether it has been deleted, and is in its grace period."""
+    """Whether the pod has been deleted, and is in its grace period."""
     ended: bool = False
-    """Whether all containers have exited for good."""
+    """Whether all containers have exited and will not be restarted."""
 
     @classmethod
     def from_object(cls, obj: Mapping[str, Any], pod: Pod) -> Self:
-        """Return the `PodInfo` for an API object, of which `pod` was made. `used` is 0."""
+        """Return the `PodInfo` for the API object `obj`, with `used` set to 0. `pod` is the `Pod` made from `obj`."""
         metadata, spec = obj["metadata"], obj["spec"]
         controller: Mapping[str, Any] = next(
             (owner for owner in metadata.get("ownerReferences") or () if owner.get("controller")), {}
@@ -62,7 +63,10 @@ class PodInfo:
         )
 
     def estimated(self) -> Self:
-        """Return the pod as if it were running and used what it requests. Without a request, any use is too much."""
+        """Return a copy that describes the pod as running and as using exactly the memory that it requests.
+
+        A pod without a request is assumed to use one byte, because any use exceeds its request.
+        """
         return replace(self, running=True, used=self.request or 1)
 
     def __str__(self) -> str:
@@ -70,15 +74,15 @@ class PodInfo:
 
     @property
     def critical(self) -> bool:
-        """Whether the kubelet never evicts the pod."""
+        """Whether the pod is static or has a system priority class. The kubelet never evicts such pods."""
         return self.static or self.class_value >= _CRITICAL
 
     @property
     def holds_memory(self) -> bool:
-        """Whether the end of the pod would free memory.
+        """Whether terminating the pod would free memory.
 
-        The status is not enough: it shows no running container during a `postStart` hook, and the files of a volume in
-        memory outlast the containers.
+        The pod's status alone cannot answer this. The status shows no running container during a `postStart` hook, and
+        the files in a memory-backed volume remain after the containers have exited.
         """
         return not self.ended and (self.running or self.used >= _EMPTY)
 
@@ -97,16 +101,16 @@ def kubelet_order(pods: Iterable[PodInfo]) -> list[PodInfo]:
 
 
 def spared(victim: PodInfo, others: Iterable[PodInfo]) -> PodInfo | None:
-    """Return the least important of `others` if it should be evicted before `victim`, otherwise None."""
+    """Return the least important pod in `others` that should be evicted before `victim`, or None if there is none."""
     less_important = (info for info in others if info.priority_applies and info.pod.priority < victim.pod.priority)
     return min(less_important, key=lambda info: info.pod.priority, default=None)
 
 
 def memory_request(obj: Mapping[str, Any]) -> int:
-    """Return the bytes that the node has granted a pod, as the kubelet's `GetResourceRequestQuantity` counts them.
+    """Return the memory request granted to a pod, in bytes, as the kubelet's `GetResourceRequestQuantity` computes it.
 
-    A resize changes the spec even if the node refuses it. So the spec of a container counts only if its status has no
-    resources and the spec has never changed.
+    An in-place resize changes the spec even if the node rejects the resize. So a container's request is read from its
+    status. The container's spec is used only if the status lists no resources and the pod's spec has never changed.
     """
     spec, status = obj["spec"], obj.get("status") or {}
     statuses = {each["name"]: each for key in STATUS_KEYS for each in status.get(key) or ()}
@@ -132,7 +136,7 @@ def memory_request(obj: Mapping[str, Any]) -> int:
 def evicted_for_memory(obj: Mapping[str, Any]) -> bool:
     """Return whether the status of a pod says that the kubelet has evicted it because the node was low on memory.
 
-    The phase does not tell: a pod that exits cleanly on SIGTERM ends as `Succeeded`.
+    The phase does not show an eviction reliably, because an evicted pod that exits cleanly on SIGTERM is `Succeeded`.
     """
     status = obj.get("status") or {}
     messages = (part.get("message") or "" for part in (status, *(status.get("conditions") or ())))

@@ -1,1 +1,1 @@
-"""Make the priorities of pods effective: the rules, and the backends that apply them."""
+"""The rules and the backends that make the kernel follow the OOM priorities of pods."""

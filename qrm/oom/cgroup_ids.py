@@ -12,7 +12,7 @@ from qrm.oom.running import score_adjs
 from qrm.pods import Pod
 
 _ROOT_INODE = 1
-"""The inode of a hierarchy's root. A process in a cgroup namespace sees another cgroup as the root."""
+"""The inode number of a hierarchy's real root. Inside a cgroup namespace, another cgroup appears as the root."""
 
 _AT_FDCWD = -100
 _libc = ctypes.CDLL(None)
@@ -25,17 +25,17 @@ class _Handle(ctypes.Structure):
 
 
 class PodCgroups(NamedTuple):
-    """The IDs of a pod's cgroups, and those of all cgroups."""
+    """The IDs of one pod's cgroups, and the IDs of all cgroups on the node."""
 
     of_pod: frozenset[int]
     all: frozenset[int]
-    """Empty if this process does not see all cgroups."""
+    """The IDs of all cgroups; empty if this process cannot see the whole hierarchy."""
 
 
 class CgroupIds:
     """Finds the IDs of cgroups below `root`, and walks through all cgroups only if there are new containers.
 
-    The kernel does not use the ID of a cgroup again for another one.
+    The kernel never reuses a cgroup ID, so the IDs can be cached.
     """
 
     def __init__(self, root: str) -> None:
@@ -44,9 +44,9 @@ class CgroupIds:
         self._ids: dict[str, int] = {}
 
     def find(self, containers: Collection[str]) -> dict[str, int]:
-        """Return {container ID: cgroup ID} for `containers`, which are all on this node.
+        """Return {container ID: cgroup ID} for `containers`, which must be all containers on this node.
 
-        Those without a cgroup are missing: they have ended, or are just starting.
+        Containers without a cgroup are missing from the result: they have ended, or are just starting.
         """
         self._ids = {
             container: number
@@ -56,29 +56,34 @@ class CgroupIds:
         return self._ids
 
     def unlisted(self, pod: Pod) -> set[int]:
-        """Return the IDs of a pod's cgroups that belong to none of its listed containers. Call `find` before.
+        """Return the IDs of a pod's cgroups that belong to no container in `pod.containers`. Call `find` first.
 
-        The cgroup of the pause process is left out, because killing it frees nothing. So is that of the pod, whose
-        entry would count for the pause process too, unless it has processes itself.
+        The cgroup of the pause process is left out, because killing that process frees no memory. The pod's own cgroup
+        is left out too, unless it directly contains processes, because its map entry would also apply to the pause
+        process.
         """
         found = set()
         for path in self._finder.unlisted(pod):
             pids = processes(path)
-            wanted = any(score_adjs([pid]) for pid in pids) if pids else not pod_uid(path)
-            if wanted and (number := _id(path)):
+            needs_entry = any(score_adjs([pid]) for pid in pids) if pids else not pod_uid(path)
+            if needs_entry and (number := _id(path)):
                 found.add(number)
         return found
 
     def of_pod(self, uid: str) -> PodCgroups:
         """Return the cgroups of a pod, found by its UID, and all cgroups."""
-        names = (f"/pod{uid}/", f"-pod{uid.replace('-', '_')}.slice")  # of the cgroupfs and the systemd driver
+        # The name of a pod's cgroup with the cgroupfs driver, and with the systemd driver.
+        names = (f"/pod{uid}/", f"-pod{uid.replace('-', '_')}.slice")
         numbers = {path: number for path in walk(self._root) if (number := _id(path)) is not None}
         of_pod = frozenset(number for path, number in numbers.items() if any(name in f"{path}/" for name in names))
         return PodCgroups(of_pod, frozenset(numbers.values() if os.stat(self._root).st_ino == _ROOT_INODE else ()))
 
 
 def _id(path: str) -> int | None:
-    """Return the ID of a cgroup. It is the inode number, before Linux 5.5 together with the inode's generation."""
+    """Return the ID of a cgroup, or None if the cgroup does not exist.
+
+    The ID is the inode number. Before Linux 5.5, it also contains the inode's generation.
+    """
     handle = _Handle(length=8)
     if (
         _libc.name_to_handle_at(_AT_FDCWD, os.fsencode(path), ctypes.byref(handle), ctypes.byref(ctypes.c_int()), 0)

@@ -1,4 +1,4 @@
-"""Which entries the BPF map should have, and what to change so that it has them. Pure: no map, no cgroups, no clock."""
+"""Compute the desired entries of the BPF map, and the changes that lead to them. This module does no I/O."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from qrm.qos import IGNORED
 
 
 def desired_entries(pods: Iterable[Pod], resolver: Callable[[str], int | None]) -> dict[int, int]:
-    """Return the entries that the map should have, as {cgroup ID: priority}. Ignored pods have none.
+    """Return the desired entries of the map, as {cgroup ID: priority}. Pods with the priority `IGNORED` get no entry.
 
     :param resolver: returns the cgroup ID of a container, or None if it has no cgroup
     """
@@ -26,15 +26,15 @@ def desired_entries(pods: Iterable[Pod], resolver: Callable[[str], int | None]) 
 
 @dataclass(frozen=True, slots=True)
 class Diff:
-    """What to change in the map. Remove first, to make room."""
+    """The changes to make to the map. Apply the removals first, to make room for new entries."""
 
     remove: frozenset[int]
     write: dict[int, int]
-    """The highest priorities come first."""
+    """The entries to write, ordered from the highest priority to the lowest."""
     missed: frozenset[int]
-    """Entries that are unwanted for the first time. Pass them to the next `diff`."""
+    """The keys of entries that have just stopped being desired, and are kept for now. Pass them to the next `diff`."""
     left_out: dict[int, int]
-    """Entries for which there is no room. No other entry is less important."""
+    """The desired entries that do not fit into the map. They are the entries with the lowest priorities."""
 
 
 def diff(
@@ -44,11 +44,13 @@ def diff(
     missed: Set[int] = frozenset(),
     capacity: int | None = None,
 ) -> Diff:
-    """Compare the map with the entries that it should have.
+    """Compare the current entries of the map with the desired entries, and return the changes to make.
 
-    An entry is removed when it is not wanted twice in a row, because a list of pods may be incomplete for a moment.
+    A list of pods may be incomplete for a moment. So an entry is removed only after it has been missing from the
+    desired entries in two consecutive calls.
 
-    :param missed: those that were not wanted the last time
+    :param wanted: the desired entries, as returned by `desired_entries`
+    :param missed: `Diff.missed` from the previous call
     :param capacity: how many entries the map can hold
     """
     unwanted = current.keys() - wanted.keys()

@@ -1,4 +1,4 @@
-"""Explain which container the kernel would kill next, why, and which one it would kill without the priorities."""
+"""Explain which container the kernel would kill next and why, and which container it would kill without priorities."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from qrm.qos import LAST
 
 
 def explain(containers: Iterable[Container], total: int) -> str:
-    """Return the order in which the kernel would kill `containers`, as a text for people.
+    """Return a human-readable description of the order in which the kernel would kill `containers`.
 
     :param total: the machine's memory and swap, in bytes
     """
@@ -60,7 +60,7 @@ def table(victims: Iterable[tuple[str, int, int, str]]) -> list[str]:
 def estimate_containers(
     pod: Mapping[str, Any], capacity: int, ceilings: Ceilings = DEFAULT_CEILINGS
 ) -> list[Container]:
-    """Return the containers of an API object. They count as using the memory that they request.
+    """Return the containers of a Pod API object, assuming that each container uses the memory that it requests.
 
     :param capacity: the memory of the pod's node, in bytes
     :param ceilings: the highest priority in each namespace

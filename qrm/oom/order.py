@@ -1,14 +1,20 @@
 """Turn priorities into `oom_score_adj` values, so that any Linux kernel kills in the order of the priorities.
 
-The kernel kills the process with the most points: the memory it uses + oom_score_adj / 1000 of all memory. So a process
-at 1000 has more points than any process at 0, no matter how much memory that one uses. The containers with the lowest
-priority are raised together until one of them has all its processes 1000 above those of all other pods. When that
-container is gone, the rest are raised further, and then the next priority.
+The kernel kills the process with the most points. The points of a process are the memory that it uses, plus
+`oom_score_adj` thousandths of all memory. So a process at 1000 has more points than any process at 0, no matter how
+much memory the process at 0 uses.
 
-Only the lowest value in a container counts. The node has granted it, and a process cannot go below it. A higher value
-is the tenant's choice, and may belong to a process that the kernel skips, such as a child between `vfork` and `exec`.
+The containers with the lowest priority are called the next victims. Their values are raised together, until all
+processes of one victim are 1000 above the processes of all other pods. When that container is gone, the remaining
+victims are raised further. When all of them are gone, the containers with the next higher priority become the victims.
 
-The rule needs no memory figures. So it holds for every limit that is reached, and however much a container grows.
+A native value is the `oom_score_adj` that a process would have without this package. Only the lowest native value in a
+container determines how far the container is raised. The node has granted that value, and a process cannot go below it.
+A higher value was chosen by the tenant, and may belong to a process that the OOM killer skips, such as a child between
+`vfork` and `exec`.
+
+The calculation does not depend on memory usage. So the order holds whichever memory limit is reached, and however much
+a container grows.
 """
 
 from __future__ import annotations
@@ -25,16 +31,17 @@ HIGHEST = 1000
 """The `oom_score_adj` of processes that the kernel kills first, unless they use next to nothing."""
 
 GUARANTEED = -997
-"""The lowest `oom_score_adj` of a container. Lower ones belong to the node: the pause process, runtime and kubelet."""
+"""The lowest `oom_score_adj` of a container. The pause process, the runtime and the kubelet have lower values."""
 
-_STEPS = 3  # how far a container may stay below its value, so that its processes keep different values
+# The number of distinct values below the upper bound that `process_adjustments` uses to keep processes apart.
+_STEPS = 3
 _PAGE = 4096  # The kernel counts pages, and rounds a thousandth of all memory down.
 
 
 def kubelet_score_adj(qos_class: str, *, request: int = 0, capacity: int = 1, node_critical: bool = False) -> int:
     """Return the `oom_score_adj` that the kubelet gives to a container.
 
-    :param qos_class: the pod's: `Guaranteed`, `Burstable` or `BestEffort`
+    :param qos_class: the pod's QoS class: `Guaranteed`, `Burstable` or `BestEffort`
     :param request: the memory that the container requests, in bytes
     :param capacity: the node's memory, in bytes
     :param node_critical: whether the pod's priority class is `system-node-critical`
@@ -47,10 +54,10 @@ def kubelet_score_adj(qos_class: str, *, request: int = 0, capacity: int = 1, no
 
 
 def points(used: int, score_adj: int, total: int) -> int:
-    """Return the points of a process, which must not be `EXEMPT`.
+    """Return the points that the OOM killer gives to a process. `score_adj` must not be `EXEMPT`.
 
-    :param used: its resident memory, swap and page tables, in bytes
-    :param total: what ran out, in bytes: the machine's memory and swap, or the limit of a cgroup
+    :param used: the process's resident memory, swap and page tables, in bytes
+    :param total: the size of the exhausted memory in bytes: the machine's memory and swap, or the limit of a cgroup
     """
     return used // _PAGE + score_adj * (total // _PAGE // 1000)
 
@@ -60,27 +67,27 @@ class Container:
     """A running container, as the kernel sees it when memory runs out."""
 
     name: str
-    """For people: `namespace/pod`, followed by `/container` if the pod has several."""
+    """The display name: `namespace/pod`, followed by `/container` if the pod has several containers."""
     priority: int
     native: int
-    """The `oom_score_adj` that the node has granted: the lowest that its processes have without this package."""
+    """The `oom_score_adj` that the node has granted, which is the lowest native value of the container's processes."""
     used: int = 0
-    """Bytes of memory that its largest process uses, because the kernel kills processes."""
+    """The memory use of the container's largest process, in bytes. The kernel compares processes, not containers."""
     uid: str = ""
     """The pod's UID."""
     cgroup: str = ""
     """The path below the root of the memory hierarchy, as in `/proc/PID/cgroup`."""
     cgroup_id: int = 0
     oom_group: bool = False
-    """Whether the kernel kills all its processes together, as the kubelet requests on cgroup v2."""
+    """Whether the kernel kills all of the container's processes together, as the kubelet requests on cgroup v2."""
     processes: Mapping[int, int] = field(default_factory=dict, compare=False)
-    """The processes that the kernel may kill, with their present values: {process ID: oom_score_adj}."""
+    """The processes that the kernel may kill, with their current values: {process ID: oom_score_adj}."""
     raised: frozenset[int] = field(default=frozenset(), compare=False)
-    """The values above `native` that its processes have chosen."""
+    """The `oom_score_adj` values above `native` that the container's processes have set for themselves."""
 
     @property
     def highest(self) -> int:
-        """The highest `oom_score_adj` that its processes have without this package."""
+        """The highest `oom_score_adj` that the container's processes would have without this package."""
         return max(self.raised, default=self.native)
 
     @property
@@ -90,7 +97,7 @@ class Container:
 
 
 def next_victims(containers: Iterable[Container]) -> set[Container]:
-    """Return the containers with the lowest priority; none if there is no higher one."""
+    """Return the containers with the lowest priority, or an empty set if all containers have the same priority."""
     ordered = [container for container in containers if container.priority_applies]
     lowest = min((container.priority for container in ordered), default=LAST)
     victims = {container for container in ordered if container.priority == lowest}
@@ -102,14 +109,14 @@ def adjustments(
 ) -> dict[Container, int]:
     """Return the `oom_score_adj` that containers need in place of `native`, so that the kernel follows the priorities.
 
-    A container that is not in the result keeps its native value: it takes no part, or there is only one priority.
-    The next victims keep the differences between their native values, and so do the containers of each pod. So the
-    kernel's own order decides among them.
+    A container that is not in the result keeps its native value. This is the case if its priority does not apply, or if
+    all containers have the same priority. The differences between native values are preserved among the next victims,
+    and among the containers of each pod. So the kernel's own order decides within each of these groups.
 
     :param starting: the priorities of pods that may start a container at any moment. Such a pod may also stay pending,
-        so it never changes the order of the running containers. But if these have only one priority, and a higher one,
-        they are protected in advance.
-    :param floor: no value is decreased below this one
+        so it never changes the order of the running containers. But if all running containers have the same priority,
+        and a starting pod has a lower priority, the values of the running containers are lowered in advance.
+    :param floor: the lowest value to which a container may be lowered
     """
     ordered = [container for container in containers if container.priority_applies]
     victims = next_victims(ordered)
@@ -121,10 +128,11 @@ def adjustments(
             pods.setdefault(container.uid or container.name, []).append(container)
     spans = {uid: (min(each.native for each in pod), max(each.highest for each in pod)) for uid, pod in pods.items()}
 
-    # Values that the victims have chosen get room above the granted ones, as far as all other pods can move down.
+    # Some processes of the victims may have raised their own values. Leave room for these values between the victims'
+    # new values and 1000. All other pods must move down by the same amount, so `floor` limits the room.
     granted = max((container.native for container in victims), default=0)
-    wanted = max((container.highest for container in victims), default=0) - granted
-    room = max(0, min(wanted, *(low - high - min(low, floor) for low, high in spans.values())))
+    desired_room = max((container.highest for container in victims), default=0) - granted
+    room = max(0, min(desired_room, *(low - high - min(low, floor) for low, high in spans.values())))
 
     values = {container: container.native + HIGHEST - room - granted for container in victims}
     common = -room - max(high for _, high in spans.values())
@@ -135,11 +143,12 @@ def adjustments(
 
 
 def process_adjustments(natives: Iterable[int], value: int, ceiling: int = HIGHEST) -> dict[int, int]:
-    """Return {native value: new value} for the processes of a container that needs the `oom_score_adj` `value`.
+    """Return {native value: new value} for the processes of a container whose planned `oom_score_adj` is `value`.
 
-    A container may tell the kernel which of its processes to kill first, as PostgreSQL does. So the lowest value
-    becomes `value`, and the others keep their distance from it, up to `ceiling`. There, the highest few stay one apart,
-    so that the change can be undone.
+    A container may give its processes different values to tell the kernel which to kill first, as PostgreSQL does. So
+    the lowest native value becomes `value`, and the higher values keep their distance from it, up to `ceiling`. If
+    several values would reach `ceiling`, the highest few are placed one apart instead of becoming equal, so that the
+    change can be undone.
     """
     descending = sorted(set(natives), reverse=True)
     shift = value - min(descending, default=value)

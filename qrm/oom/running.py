@@ -1,4 +1,7 @@
-"""Read the running containers of pods from the cgroups and /proc. Nothing is changed."""
+"""Read the running containers of pods from the cgroups and /proc. This module only reads.
+
+The native value of a process is the `oom_score_adj` that the process would have if the agent had not changed it.
+"""
 
 from __future__ import annotations
 
@@ -18,18 +21,19 @@ from qrm.oom.order import EXEMPT, GUARANTEED, HIGHEST, Container
 from qrm.pods import Pod
 
 NATIVE = "user.qrm.oom_score_adj"
-"""The extended attribute of a container's cgroup that says how to undo the changes: {present value: native value}, as
-JSON.
+"""The extended attribute of a container's cgroup that records how to undo the agent's changes.
 
-It lasts as long as the container, so it survives a restart of the agent. The keys are values, not process IDs, because
-a child inherits the changed value of its parent. See `native_values` for a value that is not listed.
+It contains {current value: native value} as JSON. The attribute exists as long as the container, so it survives a
+restart of the agent. The keys are values, not process IDs, because a child inherits the changed value of its parent.
+`native_values` describes how a value that is not listed is handled.
 """
 
 
 def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Collection[int] = ()) -> list[Container]:
-    """Return the containers of `pods` that have processes, apart from the processes in `dying`.
+    """Return the containers of `pods` that have at least one process, not counting the processes in `dying`.
 
-    Any other cgroup of a pod counts as a container too, unless it has only the node's processes, such as pause.
+    A pod's cgroup that belongs to no listed container is also treated as a container, unless it contains only
+    infrastructure processes such as pause.
 
     :raises QrmError: this process sees no processes of other containers
     """
@@ -37,11 +41,14 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
     cgroups = finder.find(container for pod in pods for container in pod.containers.values())
     found, hidden = [], 0
     for pod in pods:
-        names = {name for name, container in pod.containers.items() if name != container}  # see StartWatcher.complete
+        # `StartWatcher.complete` adds containers with their ID as their name. Such names are not displayed.
+        names = {name for name, container in pod.containers.items() if name != container}
         paths = {cgroups[container]: name for name, container in pod.containers.items() if container in cgroups}
         for path in (*paths, *finder.unlisted(pod)):
             name, listed = paths.get(path), processes(path)
-            hidden += name is not None and not listed and os.path.exists(path)  # or else it has just ended
+            # If a container's cgroup exists but lists no processes, they may be hidden in another PID namespace. If the
+            # cgroup is gone, the container has just ended.
+            hidden += name is not None and not listed and os.path.exists(path)
             alive = [pid for pid in listed if pid not in dying]
             scores = score_adjs(alive)
             if not (scores if name is None else alive):
@@ -70,17 +77,18 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
 
 
 def native_values(stored: Mapping[int, int], scores: Mapping[int, int]) -> dict[int, int]:
-    """Return {process ID: native value}, given a container's `stored_natives` and {process ID: present value}.
+    """Return {process ID: native value}, given a container's `stored_natives` and {process ID: current value}.
 
-    A value that is not stored is native, unless it is lower than the node has granted: a process of a protected
-    container can choose such a value only because the agent has decreased its own.
+    If a current value is not in `stored`, it is taken as the native value, but raised to at least the value that the
+    node has granted. A process can choose a value below the granted value only because the agent has lowered the
+    container's value to protect it.
     """
     granted = min(stored.values(), default=GUARANTEED)
     return {pid: stored.get(score, max(score, granted)) for pid, score in scores.items()}
 
 
 def score_adjs(pids: Iterable[int]) -> dict[int, int]:
-    """Return the `oom_score_adj` of these processes, without those that have ended or are below `GUARANTEED`."""
+    """Return {process ID: oom_score_adj}, omitting processes that have ended or whose value is below `GUARANTEED`."""
     found = {}
     for pid in pids:
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):
@@ -89,7 +97,7 @@ def score_adjs(pids: Iterable[int]) -> dict[int, int]:
 
 
 def stored_natives(cgroup: str) -> dict[int, int]:
-    """Return the content of the attribute `NATIVE`; nothing if the cgroup has none, or an invalid one."""
+    """Return the content of the cgroup's attribute `NATIVE`, or an empty dict if it is missing or invalid."""
     try:
         stored = json.loads(os.getxattr(cgroup, NATIVE))  # type: ignore[attr-defined,unused-ignore]  # Linux only
         natives = {int(value): int(native) for value, native in stored.items()}
@@ -104,15 +112,16 @@ def uptime() -> float:
 
 
 def start_time(pid: int) -> float:
-    """Return the `uptime` at which a process started; 0 if it has ended."""
+    """Return the `uptime` at which a process started, or 0 if the process has ended."""
     fields = _proc(pid, "stat").rpartition(")")[2].split()
     return int(fields[19]) / os.sysconf("SC_CLK_TCK") if fields else 0
 
 
 def is_init(pid: int, others: Iterable[int]) -> bool:
-    """Return whether a process is the init process of a container, whose `others` end with it.
+    """Return whether a process is the init process of a container, so that the processes in `others` end with it.
 
-    That of a nested container is not: it is deeper, or other processes are outside its PID namespace.
+    The init process of a nested container does not count. It is recognised by being in a more deeply nested PID
+    namespace, or by some of `others` being outside its PID namespace.
     """
     inside = namespace_ids(pid)
     if len(inside) != 2 or inside[-1] != "1":
@@ -127,7 +136,7 @@ def is_killed(pid: int) -> bool:
 
 
 def namespace_ids(pid: int) -> list[str]:
-    """Return the IDs of a process in its PID namespaces, the innermost last; none if it has ended."""
+    """Return the IDs of a process in its PID namespaces, the innermost last, or an empty list if it has ended."""
     return _status(pid, "NSpid")
 
 
@@ -142,7 +151,8 @@ def machine_memory() -> int:
 
 
 def _score_adj(pid: int) -> int:
-    file = os.open(f"/proc/{pid}/oom_score_adj", os.O_RDONLY)  # half the time of open(), for each process of the node
+    # This runs for every process on the node, and os.open takes half the time of open().
+    file = os.open(f"/proc/{pid}/oom_score_adj", os.O_RDONLY)
     try:
         return int(os.read(file, 16))
     finally:
@@ -173,7 +183,9 @@ def _kilobytes(path: str, *names: str) -> int:
 
 
 class ContainerTracker:
-    """A `Backend` that changes nothing. It is needed to report kills if the kernel follows the BPF map.
+    """A `Backend` that tracks the running containers without changing them.
+
+    The agent needs it to report kills when `ScoreAdjuster` is not used, as when the kernel follows the BPF map.
 
     :param root: where the hierarchy of the memory controller is mounted
     """
@@ -182,7 +194,7 @@ class ContainerTracker:
         self.containers: tuple[Container, ...] = ()
         self._finder = CgroupFinder(root)
         self._lock = threading.Lock()  # `on_kills` may be called while another method runs
-        self._dying: set[int] = set()  # killed processes, which stay in their cgroup until they get to run
+        self._dying: set[int] = set()  # killed processes stay in their cgroup until they are scheduled and can exit
 
     def sync(self, pods: Collection[Pod]) -> None:
         """Find the containers of all pods on the node. An empty collection changes nothing.
@@ -202,7 +214,7 @@ class ContainerTracker:
         """Do nothing: the entry in the map covers every process of a cgroup."""
 
     def on_kills(self, pids: Iterable[int]) -> None:
-        """Forget the containers that end with these processes."""
+        """Stop tracking the containers that end because these processes were killed."""
         gone = set(pids)
         with self._lock:
             self._dying |= gone
@@ -217,4 +229,4 @@ class ContainerTracker:
             self.containers = tuple(container for container in self.containers if container.uid != uid)
 
     def close(self) -> None:
-        """There is nothing to undo."""
+        """Do nothing, because the tracker has made no changes to undo."""

@@ -1,4 +1,8 @@
-"""`ScoreAdjuster`: makes the priorities effective on any kernel, through the `oom_score_adj` of processes."""
+"""`ScoreAdjuster`: enforces the priorities on any kernel by setting the `oom_score_adj` of processes.
+
+`qrm.oom.order` calculates the values. The native value of a process is the `oom_score_adj` that it would have without
+the agent. The victims are the containers with the lowest priority, which the kernel should kill next.
+"""
 
 from __future__ import annotations
 
@@ -29,40 +33,43 @@ logger = logging.getLogger(__name__)
 _PASSES = 5
 
 _DYING_SECONDS = 2.0
-"""How long a process counts as dying without having received SIGKILL, because its container seems to end."""
+"""How long a process is treated as dying because its container seems to be ending, if it has not received SIGKILL."""
 
 _AT_ONCE = 32
 """How many processes per container are read or changed after a kill or an `exec`. `sync` handles the rest."""
 
 
 class ScoreAdjuster:
-    """Makes the kernel kill the pods with the lowest priority first. A `Backend`.
+    """A `Backend` that makes the kernel kill the pods with the lowest priority first.
 
-    Call `sync` every few seconds, because new processes may have other values. After a kill, call `on_kills` at once
-    and then `sync`: the next priority is raised when the last container of the lowest one is gone. Processes get their
-    native values back when their pod leaves, and at `close`.
+    Call `sync` every few seconds, because new processes may start with other values. After a kill, call `on_kills`
+    immediately, and then `sync`. When the last container with the lowest priority is gone, these calls raise the values
+    of the containers with the next priority. Processes get their native values back when their pod is removed, and when
+    `close` is called.
 
-    It needs the host's process IDs, and the host's cgroups writable. It also needs CAP_SYS_RESOURCE where the container
-    runtime has it, as on every real node: otherwise it can raise the containers that should be killed first, but not
-    protect the others (see `refused`).
+    The adjuster must run in the host's PID namespace, and needs write access to the host's cgroups. It also needs
+    CAP_SYS_RESOURCE if the container runtime has that capability, as on every real node. Without the capability, it can
+    raise the values of the containers that should be killed first, but cannot lower the values of the other containers
+    to protect them (see `refused`).
 
     :param root: where the hierarchy of the memory controller is mounted (`qrm.cgroups.hierarchies`)
     """
 
     def __init__(self, root: str) -> None:
         self.containers: tuple[Container, ...] = ()
-        """The running containers. Pass it to `judge` as it was before `on_kills` was called."""
+        """The running containers. `judge` needs the value that this attribute had before `on_kills` was called."""
         self.refused: set[str] = set()
-        """The names of containers whose value the kernel refused to decrease, because CAP_SYS_RESOURCE is missing."""
+        """The names of the containers whose value could not be lowered, because CAP_SYS_RESOURCE is missing."""
         self._finder = CgroupFinder(root)
         self._lock = threading.Lock()  # `on_kills` may be called while another method runs
-        self._changes = 0  # how often a container was dropped, which outdates what `sync` has read
+        self._changes = 0  # incremented when containers are dropped, so that `sync` can detect that its data is stale
         self._values: dict[Container, int] = {}
         self._victims: set[Container] = set()
-        self._pinned: set[Container] = set()  # victims whose processes have all been written to
-        self._floor = GUARANTEED  # 0 once the kernel has refused a value
+        self._pinned: set[Container] = set()  # victims for which every process's value has been written at least once
+        self._floor = GUARANTEED  # the lowest value to plan; becomes 0 once the kernel has rejected a value
         self._starting: dict[str, int] = {}  # the priorities of pods that may start a container, by UID
-        self._dying: dict[int, float] = {}  # killed processes that may still be listed, and when, by `uptime`
+        # Killed processes that their cgroup may still list, as {process ID: `uptime` at the time of the kill}.
+        self._dying: dict[int, float] = {}
 
     def sync(self, pods: Collection[Pod]) -> None:
         """Apply the priorities of `pods`, which are all pods on this node. An empty collection changes nothing.
@@ -74,7 +81,7 @@ class ScoreAdjuster:
         for _ in range(_PASSES):
             with self._lock:
                 changes = self._changes
-            found = self._read(pods)  # without the lock: this takes longest, and a kill must not wait for it
+            found = self._read(pods)  # reading is the slowest step, so do it without the lock that `on_kills` needs
             with self._lock:
                 if changes == self._changes:
                     self._adopt(pods, found)
@@ -83,34 +90,35 @@ class ScoreAdjuster:
             self._adopt(pods, self._read(pods))
 
     def on_kills(self, pids: Iterable[int]) -> None:
-        """Raise the next victims if the kernel has killed the last process of a container.
+        """Raise the values of the next victims if the kernel has killed the last process of a container.
 
-        It reads and changes at most 32 processes per container, however many a tenant has started.
+        This method reads and changes at most 32 processes per container, however many processes a tenant has started.
 
         :param pids: the processes that the kernel killed since the last call
-        :raises QrmError: as `sync`
+        :raises QrmError: for the same reasons as `sync`
         """
         killed = set(pids)
         with self._lock:
             self._remember_dying(killed)
             hit = [container for container in self.containers if not container.processes.keys().isdisjoint(killed)]
-            # Without a hit, the process was started after the last sync.
+            # If no known container has a killed process, the process started after the last sync. Check the victims.
             ended = {container for container in hit or self._victims if self._ends_with(container, killed)}
             if not ended:
                 return
             self._changes += 1
             self.containers = tuple(container for container in self.containers if container not in ended)
             before = self._values
-            self._plan(0 if next_victims(self.containers) else self._floor)  # no time to move the other pods down
+            # If there are victims, change only their values. There is no time to lower the values of the other pods.
+            self._plan(0 if next_victims(self.containers) else self._floor)
             if self._victims:
                 self._values |= {each: before[each] for each in self._values.keys() - self._victims if each in before}
             self._apply([each for each in self.containers if self._values.get(each) != before.get(each)], urgent=True)
 
     def on_entered(self, cgroups: Collection[str]) -> None:
-        """Give their container's value to processes that the runtime has moved into it, see `qrm.oom.starts`.
+        """Apply a container's `oom_score_adj` to processes that the runtime has moved into it. See `qrm.oom.starts`.
 
         :param cgroups: the paths of the containers' cgroups
-        :raises QrmError: as `sync`
+        :raises QrmError: for the same reasons as `sync`
         """
         with self._lock:
             for container in self._values:
@@ -127,7 +135,7 @@ class ScoreAdjuster:
                         _set_score_adj(pid, values[-1])
 
     def remove(self, uid: str) -> None:
-        """Give the containers of the pod with this UID their native values back. An unknown UID is not an error."""
+        """Restore the native values in the containers of the pod with this UID. An unknown UID is not an error."""
         with self._lock:
             leaving = [container for container in self.containers if container.uid == uid]
             if leaving:
@@ -136,14 +144,14 @@ class ScoreAdjuster:
                 self._plan_and_apply(leaving)
 
     def close(self) -> None:
-        """Give all containers their native values back."""
+        """Restore the native values in all containers."""
         with self._lock:
             containers, self.containers = self.containers, ()
             self._plan_and_apply(containers)
 
     def _read(self, pods: Collection[Pod]) -> tuple[Container, ...]:
         for pid, killed in self._dying.copy().items():
-            ended = not 0 < start_time(pid) <= killed  # a later process may have its ID
+            ended = not 0 < start_time(pid) <= killed  # a process that started after the kill has reused the ID
             if ended or (uptime() - killed >= _DYING_SECONDS and not is_killed(pid)):
                 del self._dying[pid]
         found = tuple(running_containers(pods, self._finder, dying=self._dying.copy()))
@@ -158,7 +166,8 @@ class ScoreAdjuster:
         self._starting = {pod.uid: pod.priority for pod in pods if pod.starting}
         present = {container.cgroup for container in self.containers}
         left = [container for container in before if container.cgroup not in present]
-        # A new container is read again: the runtime may have set its value meanwhile, such as that of pause.
+        # New containers are left out of `just_read`, so that their values are read again. The runtime may have set a
+        # value since the first read, for example the value of the pause process.
         self._plan_and_apply(left, just_read=set(found).intersection(before))
         if self.refused and not refused:
             logger.warning(
@@ -174,21 +183,23 @@ class ScoreAdjuster:
         self._pinned &= self._victims
 
     def _plan_and_apply(self, left: Iterable[Container], *, just_read: Collection[Container] = ()) -> None:
-        """Give all containers their values, and those in `left` their native ones."""
+        """Plan and write the values of all containers, and restore the native values of the containers in `left`."""
         self._plan(self._floor)
         try:
             self._apply([*self.containers, *left], just_read=just_read)
         finally:
-            if self.refused and self._floor < 0:  # the victims must not count on room that the others cannot make
+            # The kernel did not let us lower some values, but the victims' values were planned on the assumption that
+            # it would. Plan again without lowering any value below 0.
+            if self.refused and self._floor < 0:
                 self._floor, self.refused = 0, set()
                 self._plan_and_apply(())
 
     def _ends_with(self, container: Container, killed: Collection[int]) -> bool:
-        """Return whether a container has no process left once these have ended."""
+        """Return whether a container will have no process left once the `killed` processes have exited."""
         listed = processes(self._path(container))
         own = {*listed, *container.processes}.intersection(killed)
         if own and (container.oom_group or any(is_init(pid, listed[:_AT_ONCE]) for pid in own)):
-            self._remember_dying(listed)  # the kernel kills them too
+            self._remember_dying(listed)  # the kernel also kills the container's other processes
         left = [pid for pid in listed if pid not in self._dying]
         return len(left) <= _AT_ONCE and not any(score_adjs([pid]) for pid in left)
 
@@ -201,9 +212,11 @@ class ScoreAdjuster:
     def _apply(
         self, containers: Iterable[Container], *, just_read: Collection[Container] = (), urgent: bool = False
     ) -> None:
-        """Write the values that differ, the next victims first. A failure does not keep the others from theirs.
+        """Write the values that differ from the plan, starting with the next victims.
 
-        :param urgent: change only `_AT_ONCE` processes per container, those with the highest values
+        If writing fails for one container, the other containers are still updated, and the first error is then raised.
+
+        :param urgent: change at most `_AT_ONCE` processes per container, choosing the processes with the highest values
         """
         problems: list[Exception] = []
         for container in sorted(
@@ -229,10 +242,10 @@ class ScoreAdjuster:
             raise problems[0]
 
     def _write(self, container: Container, scores: Mapping[int, int], *, partly: bool) -> None:
-        """Give a container its planned value, or its native values if it has none.
+        """Write a container's planned value, or restore its native values if no value is planned for it.
 
-        :param scores: its processes and their present values
-        :param partly: `scores` has only some of them
+        :param scores: the container's processes, as {process ID: current value}
+        :param partly: whether `scores` contains only some of the container's processes
         """
         path, victim = self._path(container), container in self._victims
         natives = native_values(stored_natives(path), scores)
@@ -240,8 +253,8 @@ class ScoreAdjuster:
             ceiling = 0 if self._floor < 0 and not victim else HIGHEST
             chosen = (native for pid, native in natives.items() if native > container.native and pid not in self._dying)
             values = process_adjustments({container.native, *chosen}, value, ceiling)
-            # A process can return to the value of the last privileged write. So a victim that has raised itself to the
-            # planned value is written to as well, once.
+            # A process can lower its value again, down to the value that a privileged process last wrote. So if a
+            # victim has raised itself to the planned value, write that value once anyway to keep it from going back.
             pin = victim and container not in self._pinned
             if _rewrite(path, values, natives, scores, pin=pin, partly=partly):
                 if victim and not partly:
@@ -250,7 +263,9 @@ class ScoreAdjuster:
                     self.refused.add(container.name)
                 return
             self.refused.add(container.name)
-            scores = score_adjs(scores if partly else processes(path))  # those of an earlier priority must not stay
+            # The kernel rejected the planned value. Restore the native values, so that values that were written for an
+            # earlier priority do not remain.
+            scores = score_adjs(scores if partly else processes(path))
         if not _rewrite(path, {}, natives, scores, pin=False, partly=partly):
             self.refused.add(container.name)
 
@@ -264,16 +279,19 @@ def _rewrite(
     pin: bool,
     partly: bool,
 ) -> bool:
-    """Change the processes of a cgroup, including those that start at the same time. Returns False if one is refused.
+    """Set the `oom_score_adj` of a cgroup's processes, and return False if the kernel rejects a value.
 
-    :param values: {native value: new value}; a process with another native value gets that
-    :param natives: {process ID: native value}, as far as they are known
-    :param scores: {process ID: present value}
-    :param pin: also write to processes that already have their value
+    Processes that start while this function runs are changed too.
+
+    :param values: {native value: new value}; a process whose native value is not listed is set to its native value
+    :param natives: {process ID: native value} for the processes whose native value is known
+    :param scores: {process ID: current value}
+    :param pin: also write to processes that already have their new value
     :param partly: change only the processes in `scores`
     """
     stored = stored_natives(cgroup)
-    undo = {value: native for native, value in sorted(values.items(), reverse=True)}  # if two collide, the lower one
+    # If two native values get the same new value, the lower native value is the one that is restored.
+    undo = {value: native for native, value in sorted(values.items(), reverse=True)}
     if all(value == native for native, value in values.items()):
         undo = {}
     both, done = stored | undo, set[int]()
@@ -283,9 +301,11 @@ def _rewrite(
             native = natives.get(pid, both.get(score, score))
             if (value := values.get(native, native)) != score or pin:
                 wrong.append((value, pid))
-        if stored != both and (wrong or partly):  # first, in case this process is killed halfway
+        # Store the undo information before changing any value, in case the agent is killed halfway through.
+        if stored != both and (wrong or partly):
             _store_natives(cgroup, stored := both)
-        if not all(_set_score_adj(pid, value) for value, pid in sorted(wrong)):  # the lowest is refused first
+        # Write the lowest value first. If the kernel rejects any value, it rejects the lowest.
+        if not all(_set_score_adj(pid, value) for value, pid in sorted(wrong)):
             return False
         if partly:
             break
@@ -314,7 +334,7 @@ def _store_natives(cgroup: str, natives: Mapping[int, int]) -> None:
 
 
 def _set_score_adj(pid: int, value: int) -> bool:
-    """Return False if the kernel refuses to decrease the value that far."""
+    """Set the `oom_score_adj` of a process. Return False if the kernel does not allow lowering the value that far."""
     path = f"/proc/{pid}/oom_score_adj"
     try:
         file = os.open(path, os.O_WRONLY)

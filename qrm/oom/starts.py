@@ -1,11 +1,13 @@
-"""`StartWatcher`: notices a container before its program runs. The status of its pod names it about a second later.
+"""`StartWatcher`: detects a new container before its program runs, about a second before the pod's status lists it.
 
-inotify reports that the runtime has created a cgroup inside that of a pod. The watcher then checks this cgroup every
-10 ms until it has the container's first process, which the runtime still has to set up before it starts the program.
+inotify reports that the runtime has created a cgroup inside a pod's cgroup. The watcher then polls the new cgroup every
+10 ms until the container's first process appears. At that point, the runtime still has to set up the process before it
+starts the container's program.
 
-For `kubectl exec` or a probe, runc 1.4 and newer use CLONE_INTO_CGROUP on cgroup v2. That causes no event, so the
-process waits for the next sync. Otherwise the runtime writes to `cgroup.procs`, which inotify reports. It may set the
-`oom_score_adj` of that process a moment later, so `entered` names the container several times.
+`kubectl exec` and probes add a process to a running container. On cgroup v2, runc 1.4 and newer do this with
+CLONE_INTO_CGROUP, which causes no inotify event, so the process gets its priority only at the next sync. In all other
+cases the runtime writes to `cgroup.procs`, which inotify reports. The runtime may set the `oom_score_adj` of the new
+process a moment after that write, so `entered` reports the container several times.
 """
 
 from __future__ import annotations
@@ -27,10 +29,10 @@ from qrm.pods import Pod
 
 _POLL_SECONDS = 0.01
 _START_TIMEOUT_SECONDS = 30.0
-"""A container that has not started after this time is left to the status of its pod."""
+"""How long a new cgroup is polled. A container that starts later is detected through the status of its pod."""
 
 _REPEATS = (0.0, 0.01, 0.02, 0.04, 0.08, 0.16, 0.32, 0.64, 1.28)
-"""How many seconds after a process has entered a container it is reported."""
+"""The delays, in seconds, after which `entered` reports a container that a process has joined."""
 
 _IN_MODIFY, _IN_CREATE, _IN_DELETE = 0x2, 0x100, 0x200
 _EVENT = struct.Struct("iIII")  # watch, mask, cookie, and the length of the name that follows
@@ -38,9 +40,10 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 class StartWatcher:
-    """A `qrm.agent.StartSource`. One thread may call `wait`, while others call `complete`.
+    """A `qrm.agent.StartSource`. One thread may call `wait`, while other threads call `complete`.
 
-    It misses the start of static pods, whose cgroups have another UID, and pods with `hostPID`.
+    The watcher does not detect the containers of pods with `hostPID`. It also misses the containers of static pods,
+    because their cgroups are not named after the UID of the mirror pod.
 
     :param root: where the hierarchy of the memory controller is mounted
     :raises OSError: inotify is not available, or `fs.inotify.max_user_instances` is reached
@@ -52,12 +55,13 @@ class StartWatcher:
         self._poll = select.poll()
         self._poll.register(self._fd, select.POLLIN)
         self._watches: set[int] = set()
-        self._members: dict[int, str] = {}  # {watch of a cgroup.procs: path of the container}
-        self._due: dict[str, list[float]] = {}  # {path of a container: when `entered` names it}
+        self._members: dict[int, str] = {}  # {watch descriptor of a cgroup.procs file: cgroup path of the container}
+        self._due: dict[str, list[float]] = {}  # {cgroup path of a container: the times at which `entered` reports it}
         self._outdated = True
         self._cgroups: dict[str, str] = {}  # {container ID: path}
-        self._starting: dict[str, float] = {}  # {container ID: when to give up}
-        self._started: dict[str, str] = {}  # {container ID: UID of the pod}; replaced, never changed
+        self._starting: dict[str, float] = {}  # {container ID: the time at which to stop polling its cgroup}
+        # {container ID: pod UID}. Other threads read this dict, so it is replaced instead of being modified in place.
+        self._started: dict[str, str] = {}
 
     def wait(self, timeout: float) -> bool:
         """Return whether a container has started or was removed. Waits at most `timeout` seconds, often less.
@@ -77,14 +81,14 @@ class StartWatcher:
             score = _initial_score_adj(path)
             if score is not None or time.monotonic() > deadline:
                 del self._starting[container]
-            if score is not None and score >= GUARANTEED:  # not the pause container
+            if score is not None and score >= GUARANTEED:  # a lower value identifies the pause container
                 started[container] = pod_uid(os.path.dirname(path))
-                self._watch_members(path)  # the runtime may have created a cgroup inside by now
+                self._watch_members(path)  # the runtime may have created a nested cgroup since the scan
         before, self._started = self._started, started
         return started != before
 
     def entered(self) -> set[str]:
-        """Return the cgroups of the containers whose `cgroup.procs` was written lately. Call it after each `wait`."""
+        """Return the cgroups of the containers that a process has recently joined. Call this after each `wait`."""
         now = time.monotonic()
         due = {path for path, times in self._due.items() if times[0] <= now}
         later = {path: [each for each in times if each > now] for path, times in self._due.items()}
@@ -92,7 +96,10 @@ class StartWatcher:
         return due
 
     def complete(self, pods: Iterable[Pod]) -> list[Pod]:
-        """Return the pods with the containers that their status does not name yet. The ID serves as their name."""
+        """Return the pods, after adding the started containers that their status does not list yet.
+
+        The names of these containers are not known, so each container's ID is used as its name.
+        """
         by_pod: dict[str, list[str]] = {}
         for container, uid in self._started.items():
             by_pod.setdefault(uid, []).append(container)
@@ -115,31 +122,36 @@ class StartWatcher:
             offset += _EVENT.size + length
             if mask == _IN_MODIFY and watch in self._members:
                 path = self._members[watch]
-                first = now + _POLL_SECONDS if path in self._due else now  # however often a process enters
+                # If reports are already scheduled, delay the new series, so that frequent events cannot speed them up.
+                first = now + _POLL_SECONDS if path in self._due else now
                 self._due[path] = sorted([*self._due.get(path, ())[:1], *(first + delay for delay in _REPEATS)])
             else:
                 self._outdated = True
 
     def _watch_members(self, container: str) -> None:
-        """Watch the list of processes of a container, and that of the cgroup which crun or systemd creates inside."""
+        """Watch `cgroup.procs` in a container's cgroup, and in the nested cgroup that crun or systemd creates."""
         for path in (container, f"{container}/container", f"{container}/init.scope"):
             with contextlib.suppress(FileNotFoundError):
                 watch = _libc.inotify_add_watch(self._fd, os.fsencode(f"{path}/cgroup.procs"), _IN_MODIFY)
                 self._members[_checked(watch, path)] = container
 
     def _scan(self) -> None:
-        """Find the containers, and watch the cgroups above them. Events are only a hint, so lost ones do no harm."""
+        """Find the cgroups of all containers, and watch their parent cgroups.
+
+        An inotify event only triggers this full scan, so it does no harm if some events are lost.
+        """
         watches, found, stack = set(), dict[str, str](), [self._root]
         while stack:
             path = stack.pop()
-            with contextlib.suppress(FileNotFoundError):  # the watch comes first, so that no new child is missed
+            # Add the watch before listing the children, so that a child created in between is not missed.
+            with contextlib.suppress(FileNotFoundError):
                 watches.add(
                     _checked(_libc.inotify_add_watch(self._fd, os.fsencode(path), _IN_CREATE | _IN_DELETE), path)
                 )
             below = children(path)
             if pod_uid(path):
                 found |= container_cgroups(below)
-            else:  # the kubelet's cgroup is at the top, or one level down if it has a `cgroupRoot`
+            else:  # the kubepods cgroup is directly below the root, or one level deeper if the kubelet has `cgroupRoot`
                 stack += [child for child in below if path == self._root or "kubepods" in child[len(self._root) :]]
         paths = set(found.values())
         for path in paths.difference(self._members.values()):
@@ -156,8 +168,8 @@ class StartWatcher:
 def _initial_score_adj(cgroup: str) -> int | None:
     """Return the `oom_score_adj` of a new container, or None if the runtime may not have set it yet.
 
-    The runtime's helper enters the cgroup with the runtime's own value. It sets that of the container before it creates
-    a process in the container's PID namespace.
+    The runtime's helper process joins the cgroup with the runtime's own `oom_score_adj`. The helper sets the
+    container's value before it creates a process in the container's PID namespace, so only such a process is read.
     """
     inside = next((pid for pid in processes(cgroup) if len(namespace_ids(pid)) > 1), None)
     return None if inside is None else score_adjs([inside]).get(inside, EXEMPT)

@@ -1,4 +1,4 @@
-"""`Syncer`: the backend that keeps a BPF map in step with the pods, for kernels with a policy that reads the map."""
+"""`Syncer`: the backend that keeps a BPF map in sync with the pods, for kernels whose OOM policy reads the map."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from qrm.oom.desired import desired_entries, diff
 from qrm.pods import Pod
 
 _NAMED = 5
-"""How many pods an error names."""
+"""The maximum number of pods that an error message lists."""
 
 
 class PriorityMap(Protocol):
-    """What is used of a `qrm.bpf.HashMap`."""
+    """The part of the `qrm.bpf.HashMap` interface that `Syncer` uses."""
 
     max_entries: int
 
@@ -31,7 +31,7 @@ class Maps(Protocol):
     """Provides the map, as `qrm.bpf.MapInitializer` does."""
 
     def current(self) -> PriorityMap:
-        """Return the map to write to, without waiting, or raise `BpfError`."""
+        """Return the map to write to without blocking. Raise `BpfError` if no map is available."""
 
     def close(self) -> None:
         """Close the map."""
@@ -41,19 +41,20 @@ class Cgroups(Protocol):
     """Finds cgroup IDs, as `qrm.oom.cgroup_ids.CgroupIds` does."""
 
     def find(self, containers: Collection[str]) -> Mapping[str, int]:
-        """Return {container ID: cgroup ID} for `containers`, which are all on this node, as far as they exist."""
+        """Return {container ID: cgroup ID}, given all containers on this node. Omit containers without a cgroup."""
 
     def unlisted(self, pod: Pod) -> Collection[int]:
-        """Return the IDs of a pod's other cgroups, in which a sandboxed runtime keeps its processes."""
+        """Return the IDs of a pod's cgroups that belong to no listed container, such as a gVisor or Kata sandbox."""
 
     def of_pod(self, uid: str) -> PodCgroups:
-        """Return the cgroups of a pod, and all others."""
+        """Return the IDs of a pod's cgroups, and the IDs of all cgroups."""
 
 
 class Syncer:
     """Gives every container an entry {cgroup ID: priority}, and removes the entries of containers that are gone.
 
-    It implements `qrm.agent.Backend`. It only writes differences, and the entries outlast it.
+    This class implements `qrm.agent.Backend`. It writes only the entries that have changed. The entries remain in the
+    map after the syncer is closed.
     """
 
     def __init__(self, maps: Maps, cgroups: Cgroups) -> None:
@@ -61,14 +62,14 @@ class Syncer:
         self._cgroups = cgroups
         self._missed: frozenset[int] = frozenset()
         self._pods: Collection[Pod] = ()
-        self._ids: Mapping[str, int] = {}  # the cgroup IDs of their containers
-        self._removed: set[str] = set()  # pods that the list may still have for a moment
+        self._ids: Mapping[str, int] = {}  # {container ID: cgroup ID} for the containers of `_pods`
+        self._removed: set[str] = set()  # UIDs of removed pods, which `sync` may still receive for a moment
 
     def sync(self, pods: Collection[Pod]) -> None:
         """See `Backend.sync`.
 
-        :raises BpfError: there is no map; or it is full, and the least important pods have no entry
-        :raises QrmError: no container has a cgroup, so the cgroups of this process are not those of the node
+        :raises BpfError: there is no map, or the map is full, so that the least important pods got no entry
+        :raises QrmError: no container has a cgroup, which means that this process does not see the node's cgroups
         """
         if pods:
             self._removed &= {pod.uid for pod in pods}
@@ -84,8 +85,8 @@ class Syncer:
                 pods[index] = replace(pod, containers={**pod.containers, **{name: name for name in others}})
         check_found(containers, found)
         self._pods, self._ids = pods, found
-        wanted = desired_entries(pods, found.get)
-        change = diff(dict(priorities.items()), wanted, missed=self._missed, capacity=priorities.max_entries)
+        desired = desired_entries(pods, found.get)
+        change = diff(dict(priorities.items()), desired, missed=self._missed, capacity=priorities.max_entries)
         for key in change.remove:
             priorities.delete(key)
         priorities.update_batch(change.write)
@@ -100,12 +101,13 @@ class Syncer:
             )
 
     def remove(self, uid: str) -> None:
-        """See `Backend.remove`. It needs no memory of the pod, so it also works after a restart."""
+        """See `Backend.remove`. This method also finds the pod's entries after a restart of the agent."""
         self._removed.add(uid)
         priorities = self._maps.current()
         entries = dict(priorities.items()).keys()
         cgroups = self._cgroups.of_pod(uid)
-        gone = entries - cgroups.all if cgroups.all else frozenset()  # cgroups that no longer exist may have been its
+        # Also delete the entries of cgroups that no longer exist, because they may have belonged to this pod.
+        gone = entries - cgroups.all if cgroups.all else frozenset()
         known = {key for pod in self._pods if pod.uid == uid for key in self._entries_of(pod)}
         for key in entries & (cgroups.of_pod | gone | known):
             priorities.delete(key)

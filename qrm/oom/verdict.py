@@ -1,4 +1,4 @@
-"""Judge a kill: which pod lost a process, and was a less important one still running?"""
+"""Determine which pod lost a process in an OOM kill, and whether a less important pod was still running."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class KillVerdict:
-    """What a kill means for the pods."""
+    """The analysis of an OOM kill: which container was hit, and whether the kill followed the priorities."""
 
     text: str
     victim: Container | None = None
-    """None if the process belonged to no pod."""
+    """The container of the killed process; None if the process belonged to no pod."""
     spared: Container | None = None
-    """The least important container, if it should have been killed instead."""
+    """The least important container that should have been killed instead of the victim; None if there is none."""
     own_limit: bool = False
     """Whether the victim's container or pod reached its own memory limit, so that priorities did not matter."""
 
@@ -30,8 +30,8 @@ class KillVerdict:
 def judge(kill: Kill, containers: Iterable[Container]) -> KillVerdict:
     """Judge a kill, given the containers that were running when it happened.
 
-    Only containers below the cgroup whose limit was reached could have been killed instead. If the observer does not
-    know the limit, no container counts as spared.
+    Only containers below the cgroup whose limit was reached could have been killed instead of the victim. If
+    `kill.limit` is unknown, `KillVerdict.spared` is therefore None.
     """
     containers = list(containers)
     victim = _victim(kill, containers)
@@ -57,13 +57,15 @@ def judge(kill: Kill, containers: Iterable[Container]) -> KillVerdict:
 def _victim(kill: Kill, containers: Collection[Container]) -> Container | None:
     """Return the container that lost a process.
 
-    The process ID counts least, because another container may have reused it since the containers were read.
+    The container is matched by cgroup ID, then by cgroup path, and only then by process ID. The process ID is the least
+    reliable, because another container may have reused it since the containers were read.
     """
     by_cgroup_id = (
         container for container in containers if kill.cgroup_id is not None and kill.cgroup_id == container.cgroup_id
     )
     above = (container for container in containers if kill.cgroup and _is_below(kill.cgroup, container.cgroup))
-    by_cgroup = sorted(above, key=lambda container: -len(container.cgroup))  # the pod's own cgroup may be among them
+    # Prefer the deepest cgroup, because the pod's own cgroup may match too.
+    by_cgroup = sorted(above, key=lambda container: -len(container.cgroup))
     by_process = (container for container in containers if kill.pid in container.processes)
     return next(chain(by_cgroup_id, by_cgroup, by_process), None)
 

@@ -1,6 +1,6 @@
-"""Katalyst's memory plugin: gives containers their NUMA nodes, and tells the agent when a pod is removed.
+"""Katalyst's memory plugin, which assigns NUMA nodes to containers and tells the agent when a pod is removed.
 
-It needs the extra `qrm` (grpcio and protobuf). The rest of `qrm` does not.
+This subpackage needs the extra `qrm` (grpcio and protobuf). The rest of the `qrm` package works without that extra.
 """
 
 from informers.support import needs_extra

@@ -1,7 +1,9 @@
-"""`NodeMemory`: which containers use which part of the node's memory, and the rules for more of them.
+"""`NodeMemory`: records which containers use which part of the node's memory, and decides on new allocations.
 
-It is immutable: `allocate` and `remove` return another one. The plugin calls it with what the resource manager sends,
-and keeps it in the state file.
+A `NodeMemory` is immutable: `allocate` and `remove` return a new instance. The plugin passes the resource manager's
+requests to it, and saves its allocations in the state file.
+
+A container is called bound if its memory is reserved on specific NUMA nodes (`Placement.BOUND`).
 """
 
 from __future__ import annotations
@@ -15,13 +17,14 @@ from qrm.errors import InvalidRequest, NotEnoughMemory
 from qrm.plugin.placement import Placement
 from qrm.plugin.topology import NumaNode
 
-# Enough for 12 NUMA nodes. On larger machines, the largest sets are not tried.
+# The maximum number of sets of NUMA nodes to consider as hints. This covers all sets of up to 12 NUMA nodes. On larger
+# machines, the largest sets are not tried.
 _MOST_SETS = 2**13
 
 
 @dataclass(frozen=True, slots=True)
 class Hint:
-    """NUMA nodes that fit a container. `preferred` if no smaller set would do."""
+    """A set of NUMA nodes on which a container fits. `preferred` is true if no smaller set would be large enough."""
 
     nodes: tuple[int, ...]
     preferred: bool
@@ -50,7 +53,7 @@ class Request:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Allocation:
-    """What a container got. Only bound containers have `nodes`."""
+    """The memory that was allocated to a container. `nodes` is empty unless the container is bound."""
 
     namespace: str
     pod: str
@@ -72,7 +75,7 @@ class NodeMemory:
     numa: tuple[NumaNode, ...]
     pods: Pods = field(default_factory=dict)
 
-    # -- what a container has ----------------------------------------------------------------------------------------
+    # -- queries about an allocation ---------------------------------------------------------------------------------
 
     def nodes(self, allocation: Allocation) -> tuple[int, ...]:
         """Return the ids of the NUMA nodes that a container may use at the moment."""
@@ -87,19 +90,22 @@ class NodeMemory:
         return tuple(id for id in every if id not in avoid) or every
 
     def sizes(self, allocation: Allocation) -> dict[int, int]:
-        """Return the bytes that a bound container has on each of its NUMA nodes; exclusive containers have all."""
+        """Return the bytes that a bound container has on each of its NUMA nodes.
+
+        An exclusive container has all the allocatable memory of its NUMA nodes.
+        """
         if allocation.exclusive:
             return {node.id: node.allocatable for node in self.numa if node.id in allocation.nodes}
         return dict.fromkeys(allocation.nodes, allocation.size)
 
     def size(self, allocation: Allocation) -> int:
-        """Return the bytes that a container has: at least what it requested."""
+        """Return the bytes allocated to a container. An exclusive container may have more than it requested."""
         return sum(self.sizes(allocation).values()) if allocation.exclusive else allocation.size
 
     # -- changes -----------------------------------------------------------------------------------------------------
 
     def hints(self, request: Request) -> list[Hint]:
-        """Return the sets of NUMA nodes that the container could be bound to; none if it has no preference.
+        """Return the sets of NUMA nodes that the container could be bound to, or an empty list for no preference.
 
         :raises NotEnoughMemory: the node has no room for the container
         """
@@ -124,13 +130,14 @@ class NodeMemory:
         return found
 
     def allocate(self, request: Request, hint: Collection[int] = ()) -> NodeMemory:
-        """Return the memory after giving the container what it requests.
+        """Return a `NodeMemory` in which the container has the memory that it requests.
 
-        A container keeps what it has while that suffices. A sidecar that comes before its main container gets nothing
-        yet: the resource manager asks again.
+        An existing allocation is kept as long as it is large enough. If the request for a bound sidecar arrives before
+        the request for its main container, nothing is allocated yet. The resource manager repeats the request later.
 
         :param hint: the NUMA nodes that the resource manager chose; ignored unless the container is to be bound
-        :raises InvalidRequest: the hint is missing, or is not one that `hints` returns
+        :raises InvalidRequest: the hint is missing, names an unknown NUMA node, or names several NUMA nodes for a
+            container that is not exclusive
         :raises NotEnoughMemory: the node has no room for the container
         """
         current = self._current(request)
@@ -161,15 +168,15 @@ class NodeMemory:
         return self._with(request, allocation)
 
     def remove(self, uid: str) -> NodeMemory:
-        """Return the memory without the containers of a pod, which need not exist."""
+        """Return a `NodeMemory` without the allocations of a pod. An unknown UID is not an error."""
         if uid not in self.pods:
             return self
         return replace(self, pods={key: containers for key, containers in self.pods.items() if key != uid})
 
     def drop_missing_nodes(self) -> NodeMemory:
-        """Return the memory without containers that are bound to NUMA nodes that no longer exist.
+        """Return a `NodeMemory` without the containers that are bound to NUMA nodes that no longer exist.
 
-        The resource manager notices that they are missing, and requests their memory again.
+        The resource manager notices that these containers have no allocation, and requests their memory again.
         """
         ids = {node.id for node in self.numa}
         pods = {
@@ -199,7 +206,10 @@ class NodeMemory:
         return _Usage(self, (allocation for allocation in self._allocations() if allocation is not current))
 
     def _grow(self, request: Request, current: Allocation) -> Allocation:
-        """Return the allocation of a bound container that may request more now. Its memory cannot move."""
+        """Return a bound container's allocation, enlarged if the container now requests more memory.
+
+        The allocation can only grow on its current NUMA nodes, because the container's memory cannot be moved.
+        """
         if self.size(current) >= request.size:
             return current
         if current.exclusive or (obstacle := self._others(request).obstacle(request, current.nodes)):
@@ -210,7 +220,8 @@ class NodeMemory:
     def _validate_hint(self, request: Request, hint: Collection[int]) -> tuple[int, ...]:
         """Return the NUMA nodes of the hint if the container fits there."""
         nodes = tuple(sorted(set(hint)))
-        if not nodes and len(self.numa) == 1:  # the policy single-numa-node sends no nodes when it chose all of them
+        # The topology manager's policy single-numa-node sends an empty hint when it has chosen all NUMA nodes.
+        if not nodes and len(self.numa) == 1:
             nodes = (self.numa[0].id,)
         if not nodes:
             raise InvalidRequest(f"{request} is to be bound to NUMA nodes, but the request has no topology hint")
@@ -225,7 +236,7 @@ class NodeMemory:
         return nodes
 
     def _fewest_nodes(self, request: Request) -> int:
-        """Return how many NUMA nodes the request would need if the largest ones were unused."""
+        """Return the smallest number of NUMA nodes that could hold the request, ignoring existing allocations."""
         left = request.size
         for count, size in enumerate(sorted((node.allocatable for node in self.numa), reverse=True), start=1):
             left -= size
@@ -234,7 +245,10 @@ class NodeMemory:
         return len(self.numa) + 1
 
     def _sets(self, fewest: int, most: int) -> Iterator[tuple[int, ...]]:
-        """Yield the sets of NUMA nodes, smallest first. Sets that one socket could hold do not span several."""
+        """Yield sets of `fewest` to `most` NUMA nodes, smallest first.
+
+        A set spans several sockets only if it has more NUMA nodes than any single socket.
+        """
         sockets: dict[int, list[int]] = {}
         for node in self.numa:
             sockets.setdefault(node.socket, []).append(node.id)
@@ -248,7 +262,7 @@ class NodeMemory:
 
 
 class _Usage:
-    """What some containers use: all of them, or all but the one whose request is examined."""
+    """The combined memory use of all containers, or of all except the container whose request is being checked."""
 
     def __init__(self, memory: NodeMemory, allocations: Iterator[Allocation]) -> None:
         self.numa = {node.id: node for node in memory.numa}

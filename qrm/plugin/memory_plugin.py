@@ -29,7 +29,7 @@ _log = logging.getLogger(__name__)
 
 RESOURCE = "memory"
 SOCKET = "qrm_memory_plugin_dynamic.sock"
-MISSING_FOR = 300.0  # seconds after which a pod is gone for good
+MISSING_FOR = 300.0  # seconds that a pod must be missing from the list of pods before `sync` frees its memory
 _OPTIONS = pb.ResourcePluginOptions(with_topology_alignment=True, need_reconcile=True)
 
 Context = grpc.ServicerContext
@@ -38,15 +38,16 @@ Context = grpc.ServicerContext
 class MemoryPlugin:
     """Serves `resourceplugin.v1alpha1.ResourcePlugin` for the resource `memory` in the background.
 
-    It works without a resource manager, too, and is registered as soon as there is one. Each change is in the state
-    file before the manager gets its answer. All methods may be called from any thread.
+    The plugin also runs without a resource manager, and is registered as soon as a manager appears. Each change is
+    saved in the state file before the manager gets its answer. All methods may be called from any thread.
 
     :param directory: the manager's directory for the sockets of plugins
     :param state: the path of the state file; only one process may use it
-    :param topology: the node's memory, by default what /sys says
+    :param topology: the node's NUMA nodes; by default they are read from /sys
     :param handlers: functions to call with the manager's requests
-    :param ceilings: decide in which namespaces `system_cores` counts
-    :param is_running: returns whether the pod with a UID still has cgroups, in case `sync` gets an old list of pods
+    :param ceilings: the priority ceilings, which decide in which namespaces pods may use the level `system_cores`
+    :param is_running: a function that returns whether the pod with a given UID still has cgroups. It keeps `sync` from
+        freeing the memory of a running pod when the list of pods is outdated.
     """
 
     def __init__(
@@ -66,7 +67,7 @@ class MemoryPlugin:
         self._is_running = is_running
         self._file = StateFile(state)
         self._damage = ""
-        self._missing: dict[str, float] = {}  # pods with memory that do not exist, and since when
+        self._missing: dict[str, float] = {}  # {UID: missing since} for pods that have memory but are not listed
         service = service_handler(pb.DESCRIPTOR.services_by_name["ResourcePlugin"], self, before=self._run_handlers)
         self._server = PluginServer(directory / SOCKET, RESOURCE, [service], _OPTIONS)
 
@@ -83,7 +84,7 @@ class MemoryPlugin:
     def stop(self) -> None:
         """Stop serving. Safe to call before `start`, and more than once."""
         self._server.stop()
-        with self._lock:  # a call may still be running
+        with self._lock:  # a gRPC call may still be saving the state
             self._file.close()
 
     def __enter__(self) -> Self:
@@ -94,20 +95,22 @@ class MemoryPlugin:
         self.stop()
 
     def status(self) -> PluginStatus:
-        """Return whether the plugin is registered, and what is wrong."""
+        """Return whether the plugin is registered, together with its current problems."""
         status = self._server.status()
         return replace(status, last_error="; ".join(filter(None, [status.last_error, self._damage])))
 
     def sync(self, pods: Collection[Pod]) -> None:
         """Free the memory of pods that were deleted without the resource manager's knowledge.
 
-        Call this regularly with all pods on the node. It waits until a pod has been missing for five minutes, as the
-        manager knows new pods first. An empty collection changes nothing.
+        Call this method regularly with all pods on the node. A pod's memory is freed only after the pod has been
+        missing for five minutes, because the resource manager learns about new pods before they appear in `pods`. An
+        empty collection changes nothing.
 
         :param pods: all pods on the node, not only those that changed
         :raises OSError: the state file cannot be written
         """
-        # The kubelet knows a static pod by this annotation of its mirror pod, not by the mirror pod's UID.
+        # The kubelet identifies a static pod by the value of this annotation on the mirror pod, not by the mirror
+        # pod's UID.
         there = {pod.uid for pod in pods} | {pod.annotations.get(MIRROR_KEY) for pod in pods}
         now = time.monotonic()
         with self._lock:
@@ -115,7 +118,7 @@ class MemoryPlugin:
             self._missing = {uid: self._missing.get(uid, now) for uid in missing}
             gone = [uid for uid, since in self._missing.items() if now - since >= MISSING_FOR]
         running = set(filter(self._is_running, gone))
-        self._missing |= dict.fromkeys(running, now)  # the check is slow, so wait before the next one
+        self._missing |= dict.fromkeys(running, now)  # `is_running` is slow, so restart the wait for these pods
         gone = [uid for uid in gone if uid not in running]
         if gone:
             self._change(lambda memory: reduce(NodeMemory.remove, gone, memory))
@@ -124,25 +127,25 @@ class MemoryPlugin:
     # -- calls that change something ---------------------------------------------------------------------------------
 
     def allocate(self, request: pb.ResourceRequest, context: Context) -> pb.ResourceAllocationResponse:
-        """Give a container its memory. Repeated calls return the same.
+        """Allocate memory to a container. Repeating the call returns the same allocation.
 
         :param request: the container, the bytes that it requests, and the chosen hint
         :param context: the context of the gRPC call
         """
         response = answer(request, pb.ResourceAllocationResponse())
-        wanted = memory_request(request, self._ceilings)
-        if wanted is None:
+        requested = memory_request(request, self._ceilings)
+        if requested is None:
             return response
-        memory = self._change(lambda memory: memory.allocate(wanted, request.hint.nodes))
-        allocation = memory.pods.get(wanted.uid, {}).get(wanted.container)
+        memory = self._change(lambda memory: memory.allocate(requested, request.hint.nodes))
+        allocation = memory.pods.get(requested.uid, {}).get(requested.container)
         if allocation is not None:
             response.allocation_result.CopyFrom(allocation_info(memory, allocation))
         return response
 
     def remove_pod(self, request: pb.RemovePodRequest, context: Context) -> pb.RemovePodResponse:
-        """Free the memory of a pod, which need not exist.
+        """Free the memory of a pod. An unknown pod is not an error.
 
-        :param request: has the UID of the pod
+        :param request: contains the UID of the pod
         :param context: the context of the gRPC call
         :raises InvalidRequest: the UID is empty
         """
@@ -152,7 +155,10 @@ class MemoryPlugin:
         return pb.RemovePodResponse()
 
     def _change(self, change: Callable[[NodeMemory], NodeMemory]) -> NodeMemory:
-        """Apply a change after saving it: if that fails, nothing is changed, and the manager calls again."""
+        """Apply a change to the allocations, and return the new state.
+
+        The new state is saved before it takes effect. If saving fails, nothing changes, and the manager retries.
+        """
         with self._lock:
             memory = change(self._memory)
             if memory is not self._memory:
@@ -166,7 +172,7 @@ class MemoryPlugin:
     # -- calls that only read ----------------------------------------------------------------------------------------
 
     def get_resource_plugin_options(self, request: pb.Empty, context: Context) -> pb.ResourcePluginOptions:
-        """Ask for topology hints and for regular calls of `GetResourcesAllocation`.
+        """Return options that ask the manager to request topology hints and to poll `GetResourcesAllocation`.
 
         :param request: not used
         :param context: the context of the gRPC call
@@ -176,23 +182,25 @@ class MemoryPlugin:
     def get_topology_hints(self, request: pb.ResourceRequest, context: Context) -> pb.ResourceHintsResponse:
         """Return the sets of NUMA nodes that a container fits on.
 
-        Without a preference, the response has no entry for the resource. The topology manager reads an entry with an
-        empty list as "fits nowhere", and its strict policies refuse the pod.
+        If the container has no preference, the response has no entry for the resource. An entry with an empty list
+        would mean "fits nowhere" to the topology manager, whose strict policies would then reject the pod.
 
         :param request: the container, the bytes that it requests, and its annotations
         :param context: the context of the gRPC call
         """
         response = answer(request, pb.ResourceHintsResponse())
-        wanted = memory_request(request, self._ceilings)
-        if wanted is not None:
-            for hint in self._memory.hints(wanted):
-                response.resource_hints[wanted.resource].hints.add(nodes=hint.nodes, preferred=hint.preferred)
+        requested = memory_request(request, self._ceilings)
+        if requested is not None:
+            for hint in self._memory.hints(requested):
+                response.resource_hints[requested.resource].hints.add(nodes=hint.nodes, preferred=hint.preferred)
         return response
 
     def get_resources_allocation(
         self, request: pb.GetResourcesAllocationRequest, context: Context
     ) -> pb.GetResourcesAllocationResponse:
-        """Return what every container has now, so that the manager can apply changes and notice what is missing.
+        """Return the current allocation of every container.
+
+        The manager uses the result to apply changed allocations, and to detect containers that have no allocation.
 
         :param request: not used
         :param context: the context of the gRPC call

@@ -16,7 +16,7 @@ from qrm.plugin.placement import Placement, placement_of
 from qrm.plugin.protocol import resourceplugin_pb2 as pb
 
 AGGREGATED_KEY = "pod.kubernetes.io/pod-aggregated-requests"
-"""The annotation with what all containers of a pod request together. The main container is given all of it."""
+"""The annotation with the total requests of all containers in a pod. The total is allocated to the main container."""
 
 _MOST_BYTES = 2**63
 
@@ -26,7 +26,8 @@ Response = TypeVar("Response", pb.ResourceHintsResponse, pb.ResourceAllocationRe
 def memory_request(message: pb.ResourceRequest, ceilings: Ceilings = DEFAULT_CEILINGS) -> Request | None:
     """Return what a container requests, or None for containers that get no memory.
 
-    Those are init containers, which end before the others start, and types that a newer resource manager may send.
+    No memory is allocated to init containers, which end before the other containers start, or to unknown container
+    types that a newer resource manager may send.
 
     :raises QrmError: the message is incomplete, or the pod's annotations are invalid
     """
@@ -37,7 +38,7 @@ def memory_request(message: pb.ResourceRequest, ceilings: Ceilings = DEFAULT_CEI
         return None
     if len(message.resource_requests) != 1:
         raise InvalidRequest(f"resource_requests: expected one resource, got {len(message.resource_requests)}")
-    # The manager may request a resource under another name than that of the plugin.
+    # The resource name in the request may differ from the name under which the plugin is registered.
     [(resource, quantity)] = message.resource_requests.items()
     if not 0 <= quantity < _MOST_BYTES:  # also false for NaN
         raise InvalidRequest(f"resource_requests: expected a number of bytes for {resource}, got {quantity}")
@@ -70,7 +71,10 @@ def _parse_memory(text: str) -> int:
 
 
 def answer(request: pb.ResourceRequest, response: Response) -> Response:
-    """Return `response` with everything that identifies the container, which the manager expects back."""
+    """Copy the fields that identify the container from `request` to `response`, and return `response`.
+
+    The resource manager expects these fields in every response.
+    """
     for field in request.DESCRIPTOR.fields:
         if field.name in ("labels", "annotations"):
             getattr(response, field.name).update(getattr(request, field.name))
@@ -80,9 +84,10 @@ def answer(request: pb.ResourceRequest, response: Response) -> Response:
 
 
 def allocation_info(memory: NodeMemory, allocation: Allocation) -> pb.ResourceAllocation:
-    """Return what a container has, in the form in which the manager applies it.
+    """Convert a container's allocation to the message that the resource manager applies.
 
-    Only containers that were given NUMA nodes of their own have a hint: sidecars follow their main container.
+    The message includes a hint only if the container was given NUMA nodes of its own. Sidecars get no hint, because
+    they use the NUMA nodes of their main container.
     """
     size = memory.size(allocation)
     info = pb.ResourceAllocationInfo(
@@ -124,7 +129,7 @@ def _quantities(sizes: Iterable[tuple[int, int]]) -> list[pb.TopologyAwareQuanti
 
 
 def cpuset(ids: Iterable[int]) -> str:
-    """Return sorted ids in the kernel's notation, such as `0-2,5`."""
+    """Format IDs, which must be sorted, in the kernel's list notation, such as `0-2,5`."""
     ranges: list[list[int]] = []
     for id in ids:
         if ranges and ranges[-1][-1] == id - 1:

@@ -1,4 +1,4 @@
-"""`Placement`: which NUMA nodes a container may use, as its pod's annotations ask for."""
+"""`Placement`: which NUMA nodes a container may use, according to its pod's annotations."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ class Placement(enum.Enum):
     """Which NUMA nodes a container may use."""
 
     BOUND = "bound"
-    """The nodes that the resource manager chose among the hints. Their memory is set aside for the container."""
+    """The NUMA nodes that the resource manager chose among the hints. The container's memory is reserved on them."""
 
     OPEN = "open"
-    """All nodes without bound containers. Their memory must suffice for all containers that share them."""
+    """All NUMA nodes without bound containers. These nodes must have enough memory for all `OPEN` containers."""
 
     NOT_EXCLUSIVE = "not exclusive"
-    """All nodes without an exclusive container. The memory is not counted."""
+    """All NUMA nodes without an exclusive container. The request is not counted against their memory."""
 
     ANY = "any"
-    """All nodes. The memory is not counted."""
+    """All NUMA nodes. The request is not counted against their memory."""
 
 
 _PLACEMENTS = {
@@ -41,8 +41,8 @@ _PLACEMENTS = {
 def placement_of(annotations: Mapping[str, str], *, ceiling: int = LAST) -> tuple[Placement, bool]:
     """Return the placement of a pod's containers, and whether they use their NUMA nodes exclusively.
 
-    The memory of `system_cores` is not counted, and may be on the nodes of other pods. So a pod whose ceiling does not
-    allow that level is placed as `shared_cores`.
+    The requests of `system_cores` pods are not counted against the node's memory, and these pods may use NUMA nodes to
+    which other pods are bound. So if a pod's ceiling does not allow `system_cores`, it is placed as `shared_cores`.
 
     :param ceiling: the highest priority that the pod may have
     :raises QrmError: the annotations are invalid, or ask for something that is not supported

@@ -1,8 +1,10 @@
 """`Registration`: decides when the plugin creates its socket, and when it asks the resource manager to register it.
 
-A manager registers a plugin in one of two ways. It finds the socket in the directory that it watches, or, if it has its
-own socket in that directory, it waits for the plugin's request. Both forget the plugin when they restart, and may empty
-their directory. This is the pure part of `qrm.plugin.server`; all times are monotonic seconds.
+A resource manager registers a plugin in one of two ways. Either it discovers the plugin's socket in the directory that
+it watches, or it has its own socket in that directory and waits for a request from the plugin. Both kinds of manager
+forget the plugin when they restart, and may empty the directory.
+
+This module only makes the decisions, and `qrm.plugin.server` carries them out. All times are monotonic seconds.
 """
 
 from __future__ import annotations
@@ -14,12 +16,12 @@ from typing import NamedTuple, Self
 
 from workqueue.rate_limiters import exponential_delay
 
-FIRST_DELAY, LONGEST_DELAY = 1.0, 60.0  # before the next attempt, doubled after each failure
-_LONGEST_ERROR = 500  # characters; part of it comes from the manager
+FIRST_DELAY, LONGEST_DELAY = 1.0, 60.0  # seconds before the next attempt; the delay doubles after each failure
+_LONGEST_ERROR = 500  # errors are truncated to this many characters, because they can include text from the manager
 
 
 class FileId(NamedTuple):
-    """Distinguishes a file from a later one at the same path."""
+    """Identifies a file, so that it can be distinguished from a later file at the same path."""
 
     device: int
     inode: int
@@ -36,46 +38,46 @@ class FileId(NamedTuple):
 
 
 class Step(enum.Enum):
-    """What to do now."""
+    """The next action that the plugin server should take."""
 
     WAIT = "wait"
     SERVE = "serve"
-    """Create the socket and serve it, after closing the old one."""
+    """Close the old socket, if any, and then create and serve a new socket."""
     REGISTER = "register"
-    """Ask the manager at its socket to register the plugin."""
+    """Connect to the manager's socket, and ask the manager to register the plugin."""
 
 
 class Registration:
-    """What is known about the plugin's socket and the manager."""
+    """The state of the plugin's socket and of its registration with the resource manager."""
 
     def __init__(self) -> None:
         self.registered_at: float | None = None
         self.last_error = ""
         self._socket: FileId | None = None
         self._manager: FileId | None = None
-        self._refused = False
+        self._rejected = False
         self._retries = 0
         self._retry_at = -math.inf
 
     def next_step(self, now: float, socket: FileId | None, manager: FileId | None) -> Step:
-        """Return what to do, given the files at the paths of the plugin's and of the manager's socket."""
+        """Return the next step, given the IDs of the plugin's and the manager's socket files (None if missing)."""
         due = now >= self._retry_at
         if self._socket is None:
             return Step.SERVE if due else Step.WAIT
         if socket != self._socket:
             return Step.SERVE
         if manager != self._manager:
-            self._manager, self._refused = manager, False
+            self._manager, self._rejected = manager, False
             self._on_loss("" if manager else "the resource manager has removed its socket")
             return Step.REGISTER if manager else Step.WAIT
-        if self._refused and due:
+        if self._rejected and due:
             return Step.REGISTER if manager else Step.SERVE
         return Step.WAIT
 
     def before_listen(self) -> None:
         """Note that the plugin is about to create its socket, where the manager will find it."""
         self._socket = self._manager = self.registered_at = None
-        self._refused = False
+        self._rejected = False
 
     def on_listen(self, socket: FileId | None) -> None:
         """Note that the plugin serves this socket."""
@@ -85,13 +87,13 @@ class Registration:
         """Note that the manager registered the plugin."""
         self.registered_at = now
         self.last_error = ""
-        self._refused = False
+        self._rejected = False
         self._retries = 0
 
     def on_failure(self, now: float, error: str) -> None:
         """Note that the plugin could not create its socket, or that the manager did not register it."""
         self._on_loss(error[:_LONGEST_ERROR])
-        self._refused = True
+        self._rejected = True
         self._retry_at = now + exponential_delay(FIRST_DELAY, self._retries, LONGEST_DELAY)
         self._retries += 1
 

@@ -22,11 +22,11 @@ _log = logging.getLogger(__name__)
 
 VERSION = "v1alpha1"
 MANAGER_SOCKET = "kubelet.sock"
-CHECK_INTERVAL = 1.0  # seconds between looks at the sockets
-_LONGEST_PATH = 107  # of a unix socket, in bytes
+CHECK_INTERVAL = 1.0  # seconds between two checks of the socket files
+_LONGEST_PATH = 107  # the maximum length of a Unix socket's path, in bytes
 _REGISTER_TIMEOUT = 10.0
 _THREADS = 8
-_MOST_CALLS = 100  # that run or wait; others fail with RESOURCE_EXHAUSTED
+_MOST_CALLS = 100  # the limit for running and queued calls; further calls fail with RESOURCE_EXHAUSTED
 _LIMITS = (
     ("grpc.max_receive_message_length", 1 << 20),  # a request has a pod's labels, and up to 256 KiB of annotations
     ("grpc.max_allowed_incoming_connections", 64),
@@ -38,8 +38,8 @@ _LIMITS = (
 class PluginStatus:
     """A snapshot of the plugin.
 
-    `registered_age` is the time in seconds since the resource manager registered the plugin, None if it is not
-    registered. `last_error` has the current problems, "" if there are none.
+    `registered_age` is the time in seconds since the resource manager registered the plugin, or None if the plugin is
+    not registered. `last_error` describes the current problems, and is "" if there are none.
     """
 
     registered: bool
@@ -50,8 +50,10 @@ class PluginStatus:
 class PluginServer:
     """Serves `handlers` on a socket, in the background.
 
-    If the manager's directory or its socket is replaced, or if it does not register the plugin, the plugin's socket is
-    created again. If the directory has a `kubelet.sock`, the plugin asks there to be registered.
+    If the plugin's socket is removed or replaced, for example together with the manager's directory, the server creates
+    the socket again. If the directory contains the manager's `kubelet.sock`, the server requests registration through
+    that socket, and does so again when that socket is replaced or the request fails. Without a `kubelet.sock`, the
+    server retries a failed registration by recreating its own socket.
 
     :param socket: the path of the plugin's socket, in the manager's directory
     :param resource: the name of the resource that the plugin allocates
@@ -81,7 +83,10 @@ class PluginServer:
         return PluginStatus(since is not None, None if since is None else time.monotonic() - since, error)
 
     def start(self) -> None:
-        """Create the socket, and keep it. If that fails, `status` says why, and it is tried again."""
+        """Create the socket, and start a thread that keeps the plugin served and registered.
+
+        If the socket cannot be created, `status` reports the reason, and the thread tries again.
+        """
         self._stopping.clear()
         self._serve()
         self._thread = threading.Thread(target=self._run, name="plugin registration", daemon=True)
@@ -95,7 +100,7 @@ class PluginServer:
             self._thread = None
         self._close()
 
-    # -- calls of a manager that watches the directory -----------------------------------------------------------------
+    # -- gRPC calls from a manager that watches the directory ----------------------------------------------------------
 
     def get_info(self, request: watcher.InfoRequest, context: grpc.ServicerContext) -> watcher.PluginInfo:
         """Describe the plugin."""
@@ -108,10 +113,10 @@ class PluginServer:
         self._record_result("" if request.plugin_registered else request.error or "it gave no reason")
         return watcher.RegistrationStatusResponse()
 
-    def _record_result(self, refusal: str) -> None:
+    def _record_result(self, rejection: str) -> None:
         with self._lock:
-            if refusal:
-                self._registration.on_failure(time.monotonic(), f"the resource manager refused the plugin: {refusal}")
+            if rejection:
+                self._registration.on_failure(time.monotonic(), f"the resource manager refused the plugin: {rejection}")
                 _log.warning("%s: %s", self.socket, self._registration.last_error)
             else:
                 self._registration.on_confirmation(time.monotonic())
@@ -154,12 +159,12 @@ class PluginServer:
         if len(bytes(self.socket)) > _LONGEST_PATH:
             raise QrmError(f"the path of a socket can have at most {_LONGEST_PATH} bytes")
         self.socket.parent.mkdir(0o755, parents=True, exist_ok=True)
-        self.socket.unlink(missing_ok=True)  # left by a process that was killed
+        self.socket.unlink(missing_ok=True)  # a killed process may have left its socket behind
         pool = ThreadPoolExecutor(_THREADS, thread_name_prefix="plugin")
         server = grpc.server(pool, self._handlers, options=_LIMITS, maximum_concurrent_rpcs=_MOST_CALLS)
         self._server = server, pool
         server.add_insecure_port(f"unix:{self.socket}")
-        self.socket.chmod(0o600)  # callers are not authenticated
+        self.socket.chmod(0o600)  # callers are not authenticated, so only the owner may connect
         return server
 
     def _close(self) -> None:
@@ -170,7 +175,7 @@ class PluginServer:
             self._server = None
 
     def _register(self) -> None:
-        """Ask the manager to register the plugin. It calls the plugin before it answers."""
+        """Ask the manager to register the plugin. The manager calls back into the plugin before it answers."""
         request = pb.RegisterRequest(
             version=VERSION, endpoint=self.socket.name, resource_name=self._resource, options=self._options
         )

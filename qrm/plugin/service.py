@@ -24,7 +24,7 @@ _CODES: dict[type[Exception], grpc.StatusCode] = {
     NotImplementedError: grpc.StatusCode.UNIMPLEMENTED,
     OSError: grpc.StatusCode.UNAVAILABLE,
 }
-"""The codes of exceptions that a method may raise. All others become INTERNAL."""
+"""The gRPC status code for each exception that a method may raise. All other exceptions become INTERNAL."""
 
 Method = Callable[[Any, grpc.ServicerContext], Message]
 
@@ -35,9 +35,10 @@ Before = Callable[[str, grpc.ServicerContext, Any], None]
 def service_handler(
     service: ServiceDescriptor, implementation: object, *, before: Before = lambda name, context, request: None
 ) -> grpc.GenericRpcHandler:
-    """Serve the call `GetPluginInfo` with `implementation.get_plugin_info(request, context)`, and so on.
+    """Return a gRPC handler that serves each call of `service` with the matching method of `implementation`.
 
-    `before("GetPluginInfo", context, request)` is called first.
+    For example, the call `GetPluginInfo` first runs `before("GetPluginInfo", context, request)`, and is then answered
+    by `implementation.get_plugin_info(request, context)`.
     """
     handlers = {
         method.name: grpc.unary_unary_rpc_method_handler(
@@ -79,13 +80,13 @@ def _python_name(method: MethodDescriptor) -> str:
 
 
 def _with_codes(name: str, function: Method, before: Before) -> Method:
-    """Answer exceptions with their gRPC status code, and log them."""
+    """Wrap `function` so that its exceptions are logged, and are sent to the caller as gRPC status codes."""
 
     def call(request: Any, context: grpc.ServicerContext) -> Message:
         try:
             before(name, context, request)
             return function(request, context)
-        except Exception as error:  # noqa: BLE001 - it becomes the answer
+        except Exception as error:  # noqa: BLE001 - the error is sent to the caller as a gRPC status
             code = next((code for kind, code in _CODES.items() if isinstance(error, kind)), grpc.StatusCode.INTERNAL)
             if isinstance(error, QrmError | NotImplementedError):
                 _log.warning("%s failed: %s", name, error)

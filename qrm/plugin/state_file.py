@@ -1,4 +1,4 @@
-"""`StateFile`: keeps the allocations of containers while the agent restarts."""
+"""`StateFile`: preserves the allocations of containers across restarts of the agent."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ _decoder = msgspec.json.Decoder(dict[str, dict[str, Allocation]])
 
 
 class StateFile:
-    """A JSON document after a line with its SHA-256 checksum.
+    """A file that contains a line with a SHA-256 checksum, followed by the JSON document that the checksum covers.
 
-    Each `save` replaces the file as a whole, so a process that is killed leaves either the old or the new one. A lock
-    file next to it keeps other processes out from `open` to `close`.
+    Each `save` replaces the file atomically, so a process that is killed leaves either the old or the new file. Between
+    `open` and `close`, a lock file in the same directory keeps other processes from using the state file.
     """
 
     def __init__(self, path: Path) -> None:
@@ -32,9 +32,9 @@ class StateFile:
         self._lock: IO[bytes] | None = None
 
     def open(self) -> tuple[Pods, str]:
-        """Return what was saved last, and what is wrong with the file ("" if nothing is).
+        """Lock the file, and return the last saved allocations and an error message ("" unless the file is damaged).
 
-        A damaged file is renamed to `*.damaged`, and the state begins empty.
+        A damaged file is renamed to `*.damaged`, and no allocations are returned.
 
         :raises QrmError: another process uses the file
         :raises OSError: the file cannot be read, or another user could have written it
@@ -67,9 +67,9 @@ class StateFile:
             return {}, message
 
     def save(self, pods: Pods) -> None:
-        """Replace the file. Returns when the new one is on the disk; after an OSError the old one is still there.
+        """Replace the file, and return once the new content is on disk. If writing fails, the old file is kept.
 
-        :raises OSError: the file cannot be written, or is closed, so that another process may use it
+        :raises OSError: the file cannot be written, or `close` has released it for use by other processes
         """
         if self._lock is None:
             raise OSError(errno.EBADF, "the state file is closed", str(self.path))

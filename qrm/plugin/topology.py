@@ -10,7 +10,7 @@ from pathlib import Path
 
 @dataclass(frozen=True, slots=True)
 class NumaNode:
-    """Memory, in bytes, and the socket that it belongs to.
+    """A NUMA node: its memory in bytes, and the CPU socket that it belongs to.
 
     `allocatable` is what containers may request: the capacity without the memory that is reserved for the system.
     """
@@ -24,7 +24,7 @@ class NumaNode:
 def read_topology(sys: Path = Path("/sys"), *, reserved: int = 0) -> tuple[NumaNode, ...]:
     """Return the NUMA nodes that have memory, in the order of their ids.
 
-    A machine without NUMA has one node. Memory without CPUs belongs to socket -1.
+    A machine without NUMA is reported as one NUMA node. A NUMA node without CPUs gets the socket -1.
 
     :param sys: where sysfs is mounted
     :param reserved: bytes that containers must leave to the system, taken from all nodes in equal parts

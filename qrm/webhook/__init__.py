@@ -1,6 +1,6 @@
-"""What an admission webhook needs to reject pods with an invalid `oom_priority`: its rules, and its configuration.
+"""The rules and the configuration of the admission webhook that rejects pods with an invalid `oom_priority`.
 
-`pysedna webhook` serves them.
+The command `pysedna webhook` runs the webhook.
 """
 
 from qrm.webhook.manifests import PATH, manifests

@@ -1,4 +1,4 @@
-"""The objects that make an API server ask the webhook, for `kubectl apply`."""
+"""The manifests that register the webhook with an API server, for use with `kubectl apply`."""
 
 from __future__ import annotations
 
@@ -9,13 +9,17 @@ from typing import Any
 from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY
 
 PATH = "/validate--v1-pod"
-"""Where the API server finds the webhook."""
+"""The URL path at which the API server calls the webhook."""
 
 NAME = "pysedna-webhook"
 """The name of the Deployment, the Service and the Secret in deploy/qrm/webhook."""
 
 _CERTIFICATES = re.compile(rb"-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----\n?", re.DOTALL)
-"""The file may also contain the key, which everyone could read in the configuration."""
+"""Matches the certificates in a PEM file.
+
+The file may also contain the private key, which must not be copied to the webhook configuration, where others could
+read it.
+"""
 
 _CHANGED = f"""\
 ['{ENHANCEMENT_KEY}', '{LEVEL_KEY}'].exists(key,
@@ -26,8 +30,9 @@ _CHANGED = f"""\
 def manifests(certificate: bytes, key: bytes, *, namespace: str, failure_policy: str) -> list[dict[str, Any]]:
     """Return the Secret with the certificate, and the ValidatingWebhookConfiguration that trusts it.
 
-    `certificate` is self-signed, or followed by the authority that signed it. The API server asks only about pods whose
-    annotations matter, so no other pod depends on the webhook.
+    `certificate` must be self-signed, or be followed by the certificate of the authority that signed it. The API server
+    calls the webhook only when a request sets or changes the priority annotations, so other pods do not depend on the
+    webhook being available.
 
     :param certificate: the server's certificate, in PEM
     :param key: its private key, in PEM

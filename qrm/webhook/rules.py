@@ -12,7 +12,7 @@ from qrm.qos import ENHANCEMENT_KEY, LEVEL_KEY, PRIORITY_KEY, OomPriority, memor
 
 _KNOWN = (PRIORITY_KEY, "numa_binding", "numa_exclusive", "rss_overuse_threshold")
 _FIELD = "metadata.annotations"
-_MAX_ANNOTATION = 256 << 10  # the API server allows no more for all annotations of an object together
+_MAX_ANNOTATION = 256 << 10  # the API server's limit for the total size of an object's annotations
 
 
 class Decision(NamedTuple):
@@ -21,26 +21,27 @@ class Decision(NamedTuple):
     problem: str = ""
     """Why the pod is rejected; "" if it is admitted."""
     field: str = ""
-    """The path of the invalid field; "" if the pod is valid, even if it is forbidden in its namespace."""
+    """The path of the invalid field; "" if no field is invalid, as when a valid priority exceeds the ceiling."""
     warnings: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class Rules:
-    """Which pods to admit."""
+    """The rules that decide which pods the webhook admits."""
 
     ceilings: Ceilings = DEFAULT_CEILINGS
     """The highest priority that the annotations may ask for in each namespace."""
 
     def decide(self, pod: Mapping[str, Any] | None, old: Mapping[str, Any] | None, *, namespace: str) -> Decision:
-        """Decide about a new pod, or about the change of an `old` one. Both are as in the API; a deleted pod is None.
+        """Decide whether to admit the creation or update of a pod.
 
-        An update that changes neither annotation is always admitted, so that a pod from before the webhook, or from
-        before a stricter rule, can still be changed and deleted.
+        An update that changes neither the QoS level nor the memory enhancement annotation is always admitted. So a pod
+        that was created before the webhook was installed, or before a rule became stricter, can still be updated and
+        deleted.
 
-        :param pod: `request.object` of the AdmissionReview
+        :param pod: `request.object` of the AdmissionReview; None if the pod is being deleted
         :param old: `request.oldObject`; None for a new pod
-        :param namespace: that of the request, since a new pod may not name its own
+        :param namespace: the namespace of the request, because the metadata of a new pod may lack the namespace
         """
         if pod is None or _priority_annotations(pod) == _priority_annotations(old):
             return Decision()
@@ -67,11 +68,14 @@ def _annotations(pod: Mapping[str, Any] | None) -> Mapping[str, str]:
 
 
 def _priority_annotations(pod: Mapping[str, Any] | None) -> tuple[str | None, str | None]:
-    """The annotations that the priority depends on."""
+    """Return the values of the two annotations that the priority depends on."""
     annotations = _annotations(pod)
     return annotations.get(LEVEL_KEY), annotations.get(ENHANCEMENT_KEY)
 
 
 def _unknown_keys(annotations: Mapping[str, str]) -> list[str]:
-    """The keys of the enhancement that may be a misspelled `oom_priority`, escaped if they cannot be printed."""
+    """Return the unknown keys in `memory_enhancement`, which may be misspellings of `oom_priority`.
+
+    Unprintable characters in the keys are escaped.
+    """
     return [repr(key)[1:-1][:80] for key in memory_enhancement(annotations) if key not in _KNOWN]

@@ -1,8 +1,9 @@
 """The messages and services of Katalyst's plugin protocol, which the .proto files in this directory define.
 
-They are built at import from `descriptors.binpb`, which protoc made from these files. The Python modules that protoc
-generates work with two major versions of the protobuf runtime at most; descriptors work with every version. The pool is
-private: another copy of the protocol in the same process does not conflict with this one.
+The message classes are built at import time from `descriptors.binpb`, which protoc compiled from the .proto files. We
+use descriptors because they work with every version of the protobuf runtime, whereas the Python modules that protoc
+generates work with at most two major versions. The descriptor pool is private, so that another copy of the protocol in
+the same process does not cause a conflict.
 """
 
 from __future__ import annotations
