@@ -51,8 +51,10 @@ spec:
           metadata:
             type: object
           spec:
-            description: The location of the data. `format` is free text for the workers;
-              samples are counted only for txt and csv.
+            description: |-
+              The location of the data.
+
+              `format` is free text that is passed to the workers. Samples are counted only if the format is txt or csv.
             type: object
             x-kubernetes-validations:
             - rule: has(self.credentialName) || !self.url.startsWith('s3://') || !(self.format
@@ -78,9 +80,9 @@ spec:
             - nodeName
           status:
             description: |-
-              What the node's local controller has counted, and whether jobs can use the data.
+              The number of samples that the node's local controller has counted, and whether jobs can use the data.
 
-              `location` identifies the node and the URL to which the count belongs.
+              `location` identifies the node and the URL at which the samples were counted.
             type: object
             properties:
               numberOfSamples:
@@ -98,8 +100,8 @@ spec:
               conditions:
                 type: array
                 items:
-                  description: 'A condition of an object that jobs refer to. Type:
-                    Ready, False while the URL, Secret or data is unusable.'
+                  description: A condition of a Model or Dataset. The type Ready is
+                    False while the URL, Secret or data is unusable.
                   type: object
                   properties:
                     type:
@@ -248,8 +250,8 @@ spec:
               conditions:
                 type: array
                 items:
-                  description: 'A condition of an object that jobs refer to. Type:
-                    Ready, False while the URL, Secret or data is unusable.'
+                  description: A condition of a Model or Dataset. The type Ready is
+                    False while the URL, Secret or data is unusable.
                   type: object
                   properties:
                     type:
@@ -538,8 +540,8 @@ spec:
                     required:
                     - name
                   hpa:
-                    description: Autoscaling of a worker's pods; metrics and behavior
-                      are those of autoscaling/v2.
+                    description: Autoscaling of a worker's pods. `metrics` and `behavior`
+                      have the same format as in autoscaling/v2.
                     type: object
                     x-kubernetes-validations:
                     - rule: '!has(self.minReplicas) || self.minReplicas <= self.maxReplicas'
@@ -742,8 +744,8 @@ spec:
                     required:
                     - name
                   hpa:
-                    description: Autoscaling of a worker's pods; metrics and behavior
-                      are those of autoscaling/v2.
+                    description: Autoscaling of a worker's pods. `metrics` and `behavior`
+                      have the same format as in autoscaling/v2.
                     type: object
                     x-kubernetes-validations:
                     - rule: '!has(self.minReplicas) || self.minReplicas <= self.maxReplicas'
@@ -776,7 +778,8 @@ spec:
             - edgeWorker
             - cloudWorker
           status:
-            description: The observed state, and what the edge worker has reported.
+            description: The observed state of the service, and the metrics that the
+              edge worker has reported.
             type: object
             properties:
               startTime:
@@ -807,8 +810,10 @@ spec:
               models:
                 type: array
                 items:
-                  description: The commit of a model on a hub that pods of a worker
-                    have. With `hubUnreachable`, a newer one may exist.
+                  description: |-
+                    The commit of a model that the pods of a worker have downloaded from a model hub.
+
+                    If `hubUnreachable` is true, the pods use an earlier download, and a newer commit may exist.
                   type: object
                   properties:
                     worker:
@@ -1372,8 +1377,10 @@ spec:
               models:
                 type: array
                 items:
-                  description: The commit of a model on a hub that pods of a worker
-                    have. With `hubUnreachable`, a newer one may exist.
+                  description: |-
+                    The commit of a model that the pods of a worker have downloaded from a model hub.
+
+                    If `hubUnreachable` is true, the pods use an earlier download, and a newer commit may exist.
                   type: object
                   properties:
                     worker:
@@ -1406,8 +1413,10 @@ spec:
                 minItems: 1
                 maxItems: 0
               inputs:
-                description: What all pods of a run use, including later ones. A change
-                  of the spec starts a run with another `specHash`.
+                description: |-
+                  The Models and Datasets that all pods of a run use, including pods that are created later.
+
+                  Changing the spec starts a new run with a different `specHash`.
                 type: object
                 properties:
                   specHash:
@@ -1561,7 +1570,8 @@ spec:
           metadata:
             type: object
           spec:
-            description: The data, the models and the workers of the three stages.
+            description: 'The dataset, the models, and the workers for the three stages:
+              training, evaluation and deployment.'
             type: object
             x-kubernetes-validations:
             - rule: has(self.credentialName) || !self.outputDir.startsWith('s3://')
@@ -1594,7 +1604,8 @@ spec:
                 - name
                 - trainProb
               trainSpec:
-                description: The worker that trains the model, and when it starts.
+                description: The worker that trains the model, and the trigger that
+                  starts the training.
                 type: object
                 properties:
                   template:
@@ -1756,7 +1767,7 @@ spec:
                     required:
                     - spec
                   trigger:
-                    description: When training starts.
+                    description: The trigger that decides when training starts.
                     type: object
                     properties:
                       condition:
@@ -1791,8 +1802,8 @@ spec:
                         - operator
                         - threshold
                       timer:
-                        description: The time of day in which the stage may start.
-                          It may include midnight.
+                        description: The daily time window in which the stage may
+                          start. The window may span midnight.
                         type: object
                         x-kubernetes-validations:
                         - rule: self.start != self.end
@@ -1994,7 +2005,8 @@ spec:
                 required:
                 - template
               deploySpec:
-                description: The inference worker, and when it gets a new model.
+                description: The inference worker, and the trigger that decides when
+                  a new model is deployed to it.
                 type: object
                 properties:
                   template:
@@ -2156,8 +2168,10 @@ spec:
                     required:
                     - spec
                   model:
-                    description: The Model that the inference worker uses. With `hotUpdateEnabled`,
-                      the worker loads a new one while it runs.
+                    description: |-
+                      The Model that the inference worker uses.
+
+                      If `hotUpdateEnabled` is true, the worker loads a new model without restarting.
                     type: object
                     properties:
                       name:
@@ -2174,7 +2188,7 @@ spec:
                     required:
                     - name
                   trigger:
-                    description: When a stage starts.
+                    description: The trigger that decides when a stage starts.
                     type: object
                     properties:
                       condition:
@@ -2209,8 +2223,8 @@ spec:
                         - operator
                         - threshold
                       timer:
-                        description: The time of day in which the stage may start.
-                          It may include midnight.
+                        description: The daily time window in which the stage may
+                          start. The window may span midnight.
                         type: object
                         x-kubernetes-validations:
                         - rule: self.start != self.end
@@ -2278,9 +2292,10 @@ spec:
             - outputDir
           status:
             description: |-
-              The observed state. The last condition is the current one.
+              The observed state. The last entry in `conditions` describes the current state of the job.
 
-              `enoughSamplesTime`: while the job waits to train, since when its Dataset has had enough new samples.
+              While the job is waiting to train, `enoughSamplesTime` is the time since which its Dataset has had enough new
+              samples.
             type: object
             properties:
               conditions:
@@ -2418,7 +2433,8 @@ spec:
           metadata:
             type: object
           spec:
-            description: The data and the workers of the three stages.
+            description: 'The dataset, and the workers for the three stages: training,
+              evaluation and deployment.'
             type: object
             x-kubernetes-validations:
             - rule: has(self.credentialName) || !self.outputDir.startsWith('s3://')
@@ -2441,7 +2457,8 @@ spec:
                 - name
                 - trainProb
               trainSpec:
-                description: The worker that trains the model, and when it starts.
+                description: The worker that trains the model, and the trigger that
+                  starts the training.
                 type: object
                 properties:
                   template:
@@ -2603,7 +2620,7 @@ spec:
                     required:
                     - spec
                   trigger:
-                    description: When training starts.
+                    description: The trigger that decides when training starts.
                     type: object
                     properties:
                       condition:
@@ -2638,8 +2655,8 @@ spec:
                         - operator
                         - threshold
                       timer:
-                        description: The time of day in which the stage may start.
-                          It may include midnight.
+                        description: The daily time window in which the stage may
+                          start. The window may span midnight.
                         type: object
                         x-kubernetes-validations:
                         - rule: self.start != self.end
@@ -3134,7 +3151,8 @@ spec:
                     required:
                     - numberOfAIClasses
                   samples:
-                    description: The samples of unknown tasks.
+                    description: The numbers of samples that belong to tasks which
+                      the job has not learned yet.
                     type: object
                     properties:
                       numberOfLabeledUnseenSample:
@@ -3205,8 +3223,8 @@ spec:
           metadata:
             type: object
           spec:
-            description: The worker that users ask, one tracking worker per camera,
-              and the workers that compare objects.
+            description: The worker that receives user queries, one tracking worker
+              per camera, and the workers that compare objects.
             type: object
             properties:
               userWorker:
@@ -3773,8 +3791,8 @@ spec:
             - trackingWorkers
             - reidWorkers
           status:
-            description: 'The observed state: `active` counts the available workers,
-              `failed` those that currently cannot run.'
+            description: The observed state. `active` counts the available workers,
+              and `failed` the workers that currently cannot run.
             type: object
             properties:
               startTime:
@@ -3805,8 +3823,10 @@ spec:
               models:
                 type: array
                 items:
-                  description: The commit of a model on a hub that pods of a worker
-                    have. With `hubUnreachable`, a newer one may exist.
+                  description: |-
+                    The commit of a model that the pods of a worker have downloaded from a model hub.
+
+                    If `hubUnreachable` is true, the pods use an earlier download, and a newer commit may exist.
                   type: object
                   properties:
                     worker:
@@ -4316,8 +4336,8 @@ spec:
             - trackingWorkers
             - reidWorkers
           status:
-            description: 'The observed state: `active` counts the available workers,
-              `failed` those that currently cannot run.'
+            description: The observed state. `active` counts the available workers,
+              and `failed` the workers that currently cannot run.
             type: object
             properties:
               startTime:
@@ -4348,8 +4368,10 @@ spec:
               models:
                 type: array
                 items:
-                  description: The commit of a model on a hub that pods of a worker
-                    have. With `hubUnreachable`, a newer one may exist.
+                  description: |-
+                    The commit of a model that the pods of a worker have downloaded from a model hub.
+
+                    If `hubUnreachable` is true, the pods use an earlier download, and a newer commit may exist.
                   type: object
                   properties:
                     worker:
@@ -4458,8 +4480,8 @@ spec:
           metadata:
             type: object
           spec:
-            description: The model, and the worker that uses it. Of the fields of
-              a Deployment, `replicas` and `template` are used.
+            description: The model, and the worker that uses it. Only the Deployment
+              fields `replicas` and `template` are used.
             type: object
             properties:
               template:
@@ -4697,7 +4719,8 @@ spec:
             - template
             - model
           status:
-            description: The observed state, and what the workers have reported.
+            description: The observed state of the service, and the metrics that the
+              workers have reported.
             type: object
             properties:
               startTime:
@@ -4728,8 +4751,10 @@ spec:
               models:
                 type: array
                 items:
-                  description: The commit of a model on a hub that pods of a worker
-                    have. With `hubUnreachable`, a newer one may exist.
+                  description: |-
+                    The commit of a model that the pods of a worker have downloaded from a model hub.
+
+                    If `hubUnreachable` is true, the pods use an earlier download, and a newer commit may exist.
                   type: object
                   properties:
                     worker:
@@ -5127,8 +5152,10 @@ spec:
               models:
                 type: array
                 items:
-                  description: The commit of a model on a hub that pods of a worker
-                    have. With `hubUnreachable`, a newer one may exist.
+                  description: |-
+                    The commit of a model that the pods of a worker have downloaded from a model hub.
+
+                    If `hubUnreachable` is true, the pods use an earlier download, and a newer commit may exist.
                   type: object
                   properties:
                     worker:
@@ -5161,8 +5188,10 @@ spec:
                 minItems: 1
                 maxItems: 0
               inputs:
-                description: What all pods of a run use, including later ones. A change
-                  of the spec starts a run with another `specHash`.
+                description: |-
+                  The Models and Datasets that all pods of a run use, including pods that are created later.
+
+                  Changing the spec starts a new run with a different `specHash`.
                 type: object
                 properties:
                   specHash:
@@ -5586,8 +5615,10 @@ spec:
               models:
                 type: array
                 items:
-                  description: The commit of a model on a hub that pods of a worker
-                    have. With `hubUnreachable`, a newer one may exist.
+                  description: |-
+                    The commit of a model that the pods of a worker have downloaded from a model hub.
+
+                    If `hubUnreachable` is true, the pods use an earlier download, and a newer commit may exist.
                   type: object
                   properties:
                     worker:
@@ -5620,8 +5651,10 @@ spec:
                 minItems: 1
                 maxItems: 0
               inputs:
-                description: What all pods of a run use, including later ones. A change
-                  of the spec starts a run with another `specHash`.
+                description: |-
+                  The Models and Datasets that all pods of a run use, including pods that are created later.
+
+                  Changing the spec starts a new run with a different `specHash`.
                 type: object
                 properties:
                   specHash:

@@ -1,7 +1,8 @@
 """Kubernetes operators in Python, built the way client-go and controller-runtime do it in Go.
 
-An operator imports its everyday names from here, and its tests from `pysedna.testing`. Less common ones are in
-`pysedna.controller` and `informers`. The names are loaded on first use, so that the command line starts fast.
+An operator imports the most commonly used names from this package, and its tests import their helpers from
+`pysedna.testing`. Less common names are in `pysedna.controller` and `informers`. Each name is imported on first use,
+so that the command line starts quickly.
 """
 
 from importlib import import_module

@@ -21,7 +21,7 @@ _SUMMARIES = 5
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Add ``--control-plane``, which means the same as for the `pysedna` commands."""
+    """Add the pytest option ``--control-plane``, which has the same meaning as in the `pysedna` commands."""
     parser.getgroup("pysedna").addoption(
         "--control-plane",
         choices=("embedded", "real"),
@@ -31,7 +31,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """Show what `assert_converges` has covered, since pytest hides the output of tests that pass."""
+    """Print the coverage summaries of `assert_converges`, since pytest hides the output of tests that pass."""
     passed = terminalreporter.stats.get("passed", ())
     found = [(report.nodeid, text) for report in passed for text in SUMMARY.findall(report.capstdout)]
     if len(found) > _SUMMARIES:
@@ -43,9 +43,10 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
 
 @pytest.fixture
 def local_cluster(request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
-    """A new `LocalCluster` for each test, with the control plane that ``--control-plane`` selects.
+    """Provide a new `LocalCluster` for each test, with the control plane that ``--control-plane`` selects.
 
-    It has one simulated node. For other arguments of `LocalCluster`, parametrize it indirectly with a dict.
+    The cluster has one simulated node. To pass other arguments to `LocalCluster`, parametrize this fixture indirectly
+    with a dict of keyword arguments.
     """
     from pysedna.testing.cluster import LocalCluster
 
@@ -56,9 +57,10 @@ def local_cluster(request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
 
 @pytest.fixture(scope="session")
 def control_plane() -> Iterator[ControlPlane]:
-    """A real control plane, shared by all tests of the session. Skips the test if the programs are not installed.
+    """Provide a real control plane that all tests of the session share.
 
-    Each test should use its own namespace, and its own names for cluster-scoped objects.
+    The test is skipped if the control plane binaries are not installed. Each test should use its own namespace, and
+    its own names for cluster-scoped objects.
     """
     plane = ControlPlane()
     try:

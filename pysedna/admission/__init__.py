@@ -1,6 +1,6 @@
-"""The HTTPS server for the webhooks that `pysedna.controller.Manager.webhook` declares.
+"""The HTTPS server for the webhooks that are declared with `pysedna.controller.Manager.webhook`.
 
-`pysedna run` starts it. Use `serve_webhooks` in a program that creates its own manager, and
+`pysedna run` starts this server for you. Use `serve_webhooks` in a program that creates its own manager, and
 `pysedna.testing.local_webhooks` in a test.
 """
 

@@ -1,4 +1,4 @@
-"""`Certificate`: the TLS context of a server, which follows its certificate files."""
+"""`Certificate`: provides the TLS context of a server, and reloads it when the certificate files change."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ _log = logging.getLogger(__name__)
 class Certificate:
     """A certificate and its private key, both PEM files. Thread-safe.
 
-    The files are replaced before the certificate expires. `context` is called for each new connection and loads them
-    again if they have changed. While they do not belong together, because only one has been replaced yet, the last
-    valid pair stays in use.
+    The files are expected to be replaced before the certificate expires. The server calls `context` for each new
+    connection, which reloads the files if they have changed. If only one of the two files has been replaced so far,
+    the key does not match the certificate, and the last valid pair stays in use.
 
-    :param certificate: the path of the certificate, which intermediate ones may follow in the file
+    :param certificate: the path of the certificate file, which may also contain intermediate certificates after it
     :param key: the path of the unencrypted private key
     :raises OSError: a file cannot be read, or the key does not belong to the certificate
     """
@@ -34,7 +34,7 @@ class Certificate:
         self._problem = ""
 
     def context(self) -> ssl.SSLContext:
-        """Return the context for a new connection."""
+        """Return the TLS context for a new connection, after reloading the files if they have changed."""
         with self._lock:
             problem = ""
             try:
@@ -51,10 +51,10 @@ class Certificate:
             return self._context
 
     def check(self, host: str) -> None:
-        """Raise OSError if an API server that trusts only this certificate would refuse it for `host`.
+        """Check that an API server that trusts only this certificate would accept it for `host`.
 
         :param host: the name that the API server connects to, such as "webhook.default.svc"
-        :raises OSError: verification fails, for instance because the certificate has expired or names other hosts
+        :raises OSError: verification fails, for instance because the certificate has expired or is for other hosts
         """
         client = client_context(self._files[0].read_bytes())
         to_client, to_server = ssl.MemoryBIO(), ssl.MemoryBIO()
@@ -76,7 +76,8 @@ class Certificate:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.options |= ssl.OP_IGNORE_UNEXPECTED_EOF  # otherwise an idle connection would end with an alert
         try:
-            context.load_cert_chain(*self._files, password="")  # without a password it would ask on the terminal
+            # Pass an empty password. Otherwise OpenSSL would prompt on the terminal if the key is encrypted.
+            context.load_cert_chain(*self._files, password="")
         except ssl.SSLError as error:
             certificate, key = self._files
             raise OSError(f"{certificate} and {key} are not a certificate and its private key: {error}") from error
@@ -84,12 +85,13 @@ class Certificate:
 
 
 def client_context(authorities: bytes) -> ssl.SSLContext:
-    """Return the context with which an API server verifies a webhook.
+    """Return a client TLS context that verifies a webhook's certificate the way an API server does.
 
-    It trusts the certificates in `authorities` (PEM), or those of the system if that is empty. Raises SSLError.
+    The context trusts the PEM certificates in `authorities`. If `authorities` is empty, it trusts the system's
+    certificate authorities. Raises SSLError if the certificates cannot be loaded.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.hostname_checks_common_name = False  # as in Go
+    context.hostname_checks_common_name = False  # Go's TLS client also ignores the Common Name
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     if authorities:
         context.load_verify_locations(cadata=authorities.decode("ascii", "ignore"))

@@ -1,4 +1,7 @@
-"""The ConversionReview protocol, in which an API server asks for objects in another version. No I/O."""
+"""The ConversionReview protocol, with which an API server asks a webhook to convert objects to another API version.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -29,9 +32,10 @@ class _Review(msgspec.Struct):
 
 
 def review_conversion(conversions: Sequence[Conversion], max_decoded_bytes: int, body: bytes) -> tuple[str, bytes]:
-    """Return the result for the metrics, and the answer to a review. Raises ValueError if `body` is not a review.
+    """Answer a ConversionReview. Return the value of the `result` metric label, and the response body.
 
-    The objects keep their order. If one cannot be converted, the whole review fails, as the protocol requires.
+    The objects keep their order. If any object cannot be converted, the whole review fails, as the protocol requires.
+    Raises ValueError if `body` is not a ConversionReview.
     """
     try:
         check_decoded_size(body, max_decoded_bytes)
@@ -45,9 +49,9 @@ def review_conversion(conversions: Sequence[Conversion], max_decoded_bytes: int,
             subject = _describe(obj)
             converted.append(msgspec.Raw(msgspec.json.encode(convert(obj, request.desired_api_version, conversions))))
         except BaseException as error:  # noqa: BLE001 - also SystemExit, which would end the connection without an answer
-            # The API server converts an object before it validates it, so an invalid one is not a bug.
+            # The API server converts an object before it validates it, so an invalid object is not a bug.
             invalid = isinstance(error, MalformedObjectError)
-            # The message goes to the client, and that of another exception may contain secrets.
+            # The reason is sent to the client. Hide the text of any other exception, as it may contain secrets.
             reason = redact(str(error)) if invalid else f"{type(error).__name__}; see the log of the webhook"
             problem = f"cannot convert {subject} to {request.desired_api_version}: {reason}"
             message = problem[:_MAX_MESSAGE].encode(errors="replace").decode()

@@ -1,4 +1,7 @@
-"""Calls the function of a `Webhook` for a review: decodes the objects, and builds the response. No I/O."""
+"""Adapts the function of a `Webhook` to admission reviews: decodes the objects, calls it, and builds the response.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from pysedna.controller.webhooks.request import AdmissionRequest, Denial
 from pysedna.controller.webhooks.webhook import Webhook
 
 _CHANGE_WITH_FINALIZERS = dict.fromkeys(("finalizers", "managedFields", "resourceVersion"))
-_PROBLEM_AND_PATH = re.compile(r"(.*) - at `\$\.(.+)`", re.DOTALL)  # as msgspec writes them
+_PROBLEM_AND_PATH = re.compile(r"(.*) - at `\$\.(.+)`", re.DOTALL)  # the format of msgspec's validation errors
 
 
 def handler(webhook: Webhook, lifespans: Values | None = None) -> Handler:
@@ -46,23 +49,26 @@ def _review(webhook: Webhook, lifespans: Values, review: Request) -> Response:
             request.warn(f"the stored object is invalid, so the update is checked like a new object: {error}")
     before = to_json(obj) if webhook.mutating else {}
     result = webhook.function(obj, request)
-    if result is not None:  # `return False` or a changed copy would be ignored, and the object admitted
+    # Reject any return value. If `return False` or a modified copy were ignored, the object would be admitted as it is.
+    if result is not None:
         advice = "change the object in place" if webhook.mutating else "call request.deny(...)"
         raise TypeError(f"expected the function to {advice} and return None, got {type(result).__name__}")
     if request.denials:
         return _denial(review, request.denials, request.warnings)
     if not webhook.mutating:
         return allow(warnings=request.warnings)
-    stored = before if obj is sent else sent  # a dict has been changed in place
+    # For an untyped kind, `obj` is the dict `sent` itself, which the function may have modified in place.
+    stored = before if obj is sent else sent
     return patch(apply_changes(stored, before, to_json(obj)), warnings=request.warnings)
 
 
 def _only_releases(review: Request) -> bool:
-    """Whether an update does nothing but remove finalizers.
+    """Return whether the request is an update that does nothing but remove finalizers.
 
-    Otherwise an object from before a stricter rule could never be deleted, and a Job could not complete: its controller
-    removes a finalizer from each pod that has ended. Any other change is reviewed, even during a deletion, because a
-    finalizer can keep an object in use for any length of time.
+    Such updates are always allowed. Otherwise an object that was created before a rule became stricter could never be
+    deleted. A Job could not complete either, because the Job controller removes a finalizer from each finished pod.
+    Any other change is reviewed even while the object is being deleted, because a finalizer can keep the object in use
+    indefinitely.
     """
     if review.operation != "UPDATE":
         return False
@@ -76,7 +82,10 @@ def _only_releases(review: Request) -> bool:
 
 
 def _decode(data: Json, kind: Kind) -> Any:
-    """Return `data` as an instance of `kind`, or itself if that is not a class. Raises ValueError."""
+    """Decode `data` into an instance of `kind`. If `kind` is not a class, return `data` unchanged.
+
+    Raises ValueError if `data` does not fit the class.
+    """
     if not isinstance(kind, type):
         return data
     obj = Object.from_dict(data)
@@ -87,7 +96,11 @@ def _decode(data: Json, kind: Kind) -> Any:
 
 
 def _denial(review: Request, denials: list[Denial], warnings: list[str]) -> Response:
-    """Return the status of apimachinery's ``NewInvalid``, which kubectl lists by field; without fields, Forbidden."""
+    """Return the response that denies the request for the given reasons.
+
+    If every denial names a field, the response has the status of apimachinery's ``NewInvalid``, which kubectl prints
+    field by field. Otherwise the status is Forbidden.
+    """
     problems = [f"{field}: {message}" if field else message for field, message in denials]
     summary = problems[0] if len(problems) == 1 else f"[{', '.join(problems)}]"
     if not all(denial.field for denial in denials):

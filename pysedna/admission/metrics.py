@@ -17,8 +17,9 @@ _CODES = {"allowed": "200", "denied": "200", "failed": "200", "invalid": "400"}
 class AdmissionMetrics:
     """Exports `controller_runtime_webhook_*`, and `pysedna_webhook_reviews_total` with the label `result`.
 
-    The label `webhook` is the path. The results are allowed, denied, failed (the handler raised, which also counts as a
-    panic) and invalid (not a review).
+    The label `webhook` holds the URL path of the webhook. The label `result` is "allowed", "denied", "failed" or
+    "invalid". "failed" means that the handler raised an exception, which is also counted as a panic. "invalid" means
+    that the request body was not a review.
     """
 
     def __init__(self, registry: CollectorRegistry, paths: Iterable[str]) -> None:
@@ -41,11 +42,11 @@ class AdmissionMetrics:
                 self._results.labels(path, result)
 
     def in_flight(self, path: str) -> AbstractContextManager[object]:
-        """Count a request during the block."""
+        """Return a context manager that counts a request as in flight while the block runs."""
         return self._in_flight[path].track_inprogress()
 
     def observe(self, path: str, result: str, seconds: float) -> None:
-        """Count one review."""
+        """Record the result and the duration of one review."""
         self._seconds.labels(path).observe(seconds)
         self._requests.labels(path, _CODES[result]).inc()
         self._results.labels(path, result).inc()

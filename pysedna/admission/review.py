@@ -1,6 +1,6 @@
-"""The AdmissionReview protocol: a `Handler` turns its request into its response. No I/O.
+"""The AdmissionReview protocol. A `Handler` receives the `Request` of a review and returns a `Response`.
 
-`pysedna.admission.functions` builds the handler of a webhook.
+This module does no I/O. `pysedna.admission.functions` builds the handler for a webhook.
 """
 
 from __future__ import annotations
@@ -15,8 +15,8 @@ import msgspec
 
 from informers import ApiError, Json
 
-_MAX_FIELD = 128  # bytes of the uid and of the operation
-_MAX_TEXT = 16 << 10  # characters of a message or a warning, which often quote the request
+_MAX_FIELD = 128  # maximum size of the request's uid and of its operation, in bytes
+_MAX_TEXT = 16 << 10  # maximum characters in a message or warning; these often quote the request, which can be large
 
 
 class Kind(msgspec.Struct, frozen=True):
@@ -28,7 +28,7 @@ class Kind(msgspec.Struct, frozen=True):
 
 
 class Resource(msgspec.Struct, frozen=True):
-    """A resource as it is called in URLs: `deployments` in the group `apps`."""
+    """A resource as it is named in URLs, such as `deployments` in the group `apps`."""
 
     group: str
     version: str
@@ -36,7 +36,7 @@ class Resource(msgspec.Struct, frozen=True):
 
 
 class User(msgspec.Struct, frozen=True):
-    """Who sent the request."""
+    """The user who sent the request to the API server."""
 
     name: str = msgspec.field(name="username", default="")
     uid: str = ""
@@ -45,9 +45,9 @@ class User(msgspec.Struct, frozen=True):
 
 
 class Request(msgspec.Struct, frozen=True, rename="camel"):
-    """The request that an API server asks about.
+    """An API request that the API server asks the webhook to review.
 
-    The objects are this request's alone, so a handler may change `object` and return it with `patch`.
+    The objects are not shared with other requests, so a handler may modify `object` and pass it to `patch`.
     """
 
     uid: str
@@ -55,23 +55,26 @@ class Request(msgspec.Struct, frozen=True, rename="camel"):
     kind: Kind
     resource: Resource
     subresource: str = msgspec.field(name="subResource", default="")
-    """Such as "status" or "scale", or "" for the object itself."""
+    """The subresource, such as "status" or "scale", or "" for the object itself."""
     name: str = ""
-    """Empty if the API server generates the name later, and when a collection is deleted: use that of `old_object`."""
+    """The name of the object. It is empty if the API server generates the name later.
+
+    It is also empty when a whole collection is deleted. In that case, read the name from `old_object`.
+    """
     namespace: str = ""
-    """Empty for cluster-scoped objects. For a namespace it is its own name."""
+    """The namespace, which is empty for cluster-scoped objects. For a Namespace object, this is the object's name."""
     object: Any = None
     """The new object, a dict; None for a DELETE."""
     old_object: Any = None
     """The existing object, a dict; None for a CREATE."""
     user: User = msgspec.field(name="userInfo", default=User())
     dry_run: bool = False
-    """Whether the object will not be stored. Then a handler must have no side effects."""
+    """Whether the request is a dry run, which stores nothing. A handler must have no side effects in a dry run."""
     options: Json | None = None
     """The CreateOptions, UpdateOptions or DeleteOptions."""
 
     def __repr__(self) -> str:
-        """Name the object without showing it: it may be a Secret."""
+        """Identify the object without showing its content, because it may be a Secret."""
         key = "/".join(filter(None, (self.namespace, self.name)))
         return f"<Request {self.uid}: {self.operation} {self.kind.kind} {key} by {self.user.name}>"
 
@@ -104,14 +107,16 @@ def deny(message: str, *, code: int = 403, details: Json | None = None, warnings
 
     :param message: what is wrong, and what is allowed
     :param code: an HTTP status from 400 to 599
-    :param details: those of the Status, such as its causes
+    :param details: the `details` field of the returned Status, which can list the causes
     :param warnings: short messages, which the client receives as `Warning` headers
     """
     return Response(allowed=False, message=message, code=code, details=details, warnings=warnings)
 
 
 def patch(changed: Json, *, warnings: Sequence[str] = ()) -> Response:
-    """Admit the object, but store `changed` in its place: the request's `object` after changes, or a changed copy.
+    """Admit the request, but have the API server store `changed` instead of the submitted object.
+
+    `changed` can be the request's `object`, modified in place, or a modified copy.
 
     Only a webhook in a MutatingWebhookConfiguration may change objects.
 
@@ -122,7 +127,7 @@ def patch(changed: Json, *, warnings: Sequence[str] = ()) -> Response:
 
 
 class _Header(msgspec.Struct):
-    """The fields that responses and errors repeat."""
+    """The request fields that are echoed in responses and error messages."""
 
     uid: msgspec.Raw
     operation: msgspec.Raw = msgspec.Raw()
@@ -158,7 +163,7 @@ def _decode(body: bytes, schema: type[_R]) -> _R:
 def encode(body: bytes, uid: str, response: Response) -> bytes:
     """Return the AdmissionReview that answers `body` with `response`.
 
-    Raises ValueError if `response` changes the object of a request without one, such as a DELETE.
+    Raises ValueError if `response` patches the object but the request has no object, as in a DELETE.
     """
     answer: Json = {"uid": uid, "allowed": response.allowed}
     if not response.allowed:
@@ -169,7 +174,7 @@ def encode(body: bytes, uid: str, response: Response) -> bytes:
     if response.warnings:
         answer["warnings"] = [warning[:_MAX_TEXT] for warning in response.warnings]
     if response.object is not None:
-        request = decode(body)  # again, because the handler may have changed the object
+        request = decode(body)  # decode again, because the handler may have modified the object in place
         if request.object is None:
             raise ValueError(f"{request.operation} has no object to change")
         changed = msgspec.to_builtins(response.object, str_keys=True)

@@ -1,4 +1,4 @@
-"""`serve_webhooks`: serves what a manager declares, for as long as the manager runs."""
+"""`serve_webhooks`: serves the webhooks and conversions of a manager while the manager runs."""
 
 from __future__ import annotations
 
@@ -18,12 +18,16 @@ from pysedna.controller import ControllerError, Manager
 def serve_webhooks(manager: Manager, certificate: Certificate, *, address: str = ":9443") -> Iterator[int]:
     """Serve the webhooks and conversions of a manager over HTTPS, and yield the port. `pysedna run` does this for you.
 
-    Call `Manager.run` inside the block. The server then answers before the first reconcile and after the last one,
-    whose writes may need it, and whether or not this replica leads. It adds the readiness check "webhooks". With
-    conversions, probe only /readyz/webhooks: a cache may need them to sync, and a Service leads only to ready pods.
+    Call `Manager.run` inside the block. The server then runs from before the first reconcile until after the last one,
+    which matters because the writes of a reconcile may trigger a webhook. It runs whether or not this replica is the
+    leader.
 
-    :param manager: its webhooks must all have been declared
-    :param certificate: valid for the name of the Service through which the API server connects
+    This function adds the readiness check "webhooks". If the manager has conversions, point the readiness probe at
+    /readyz/webhooks only. A cache may need the conversion webhook in order to sync, but a Service routes only to ready
+    pods, so a probe that also waits for the caches might never succeed.
+
+    :param manager: the manager, on which all webhooks must already be declared
+    :param certificate: a certificate that is valid for the name of the Service through which the API server connects
     :param address: "host:port", or ":port" for all addresses; port 0 picks a free one
     :raises OSError: the address is not available
     """

@@ -1,4 +1,4 @@
-"""`AdmissionServer`: the HTTPS server that an API server asks about writes."""
+"""`AdmissionServer`: the HTTPS server to which an API server sends admission and conversion reviews."""
 
 from __future__ import annotations
 
@@ -36,17 +36,17 @@ _log.addFilter(redact_record)
 
 
 class AdmissionServer:
-    """Calls a handler for each AdmissionReview. A context manager.
+    """An HTTPS server that calls a handler for each AdmissionReview. Use it as a context manager.
 
-    Each path has up to 32 threads, so that a slow handler does not delay the others or the conversions. Reviews over
-    64 KiB are handled one at a time, on one more thread.
+    Each path has up to 32 threads of its own, so that a slow handler does not delay other handlers or conversions.
+    Reviews larger than 64 KiB are handled one at a time, on one additional thread.
 
     :param address: "host:port", or ":port" for all addresses; port 0 picks a free one
     :param certificate: the TLS certificate of the server
     :param handlers: maps paths such as "/validate-pods" to functions that return `allow(...)`, `deny(...)` or
-        `patch(...)`. If one raises, the request is denied, whatever the failure policy of the webhook is.
-    :param conversions: if there are any, ConversionReviews are answered at /convert
-    :param registry: where to export the metrics, for example `manager.registry`; two servers cannot share one
+        `patch(...)`. If a handler raises an exception, the request is denied, regardless of the failure policy.
+    :param conversions: the conversions between API versions; if there are any, ConversionReviews are served at /convert
+    :param registry: the registry for the metrics, for example `manager.registry`; two servers cannot share a registry
     :raises ValueError: the address is malformed
     """
 
@@ -69,7 +69,7 @@ class AdmissionServer:
 
     @property
     def port(self) -> int:
-        """The port that it listens on, or 0 if it is not running."""
+        """The port that the server listens on, or 0 if the server is not running."""
         return 0 if self._server is None else self._server.port
 
     def start(self) -> None:
@@ -79,13 +79,14 @@ class AdmissionServer:
         server = HttpServer("admission-https", self._handle, _LIMITS, tls=self._certificate.context)
         self._large_reviews: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
         server.start(*self._address)
-        # Always the same thread, because the C allocator keeps freed memory per thread.
+        # Handle all large reviews on the same thread. The C allocator keeps freed memory per thread, so each
+        # additional thread would hold on to more memory.
         self._worker = threading.Thread(target=_work, args=(self._large_reviews,), name="admission-large", daemon=True)
         self._worker.start()
         self._server = server
 
     def stop(self, timeout: float = 10.0) -> bool:
-        """Stop accepting connections and finish the requests in progress. False if some take longer than `timeout`.
+        """Stop accepting connections, and wait for the requests in progress. Return whether they finished in time.
 
         :param timeout: seconds to wait for the requests in progress
         """
@@ -118,7 +119,7 @@ class AdmissionServer:
     def respond(self, path: str, body: bytes) -> tuple[int, str, bytes]:
         """Return the status, the content type and the body of the response to a POST request.
 
-        :param path: that of a handler, or /convert
+        :param path: the path of a handler, or /convert
         :param body: an `admission.k8s.io/v1` AdmissionReview, or a ConversionReview, as JSON
         """
         start = time.monotonic()
@@ -136,7 +137,8 @@ class AdmissionServer:
         try:
             check_decoded_size(body, _MAX_DECODED)
         except ValueError as error:
-            # Not an HTTP error: with the failure policy Ignore, padding an object would get it past the webhook.
+            # Deny the request instead of returning an HTTP error. With the failure policy Ignore, an HTTP error admits
+            # the object, so a user could bypass the webhook by making the object large enough.
             denial = deny(f"the object is too large for the webhook: {error}", code=413)
             return "denied", encode(body, uid, denial)
         return _decide(path, handler, decode(body), body)
@@ -162,7 +164,8 @@ class AdmissionServer:
             async with self._small[request.path] if small else self._large:
                 activate()
                 review = partial(respond, request.path, body)
-                if small:  # unlike the thread of an executor, a daemon lets the process exit while a handler hangs
+                # Use a daemon thread instead of an executor, so that the process can exit even if a handler hangs.
+                if small:
                     threading.Thread(target=review, name="admission-review", daemon=True).start()
                 else:
                     self._large_reviews.put(review)
@@ -173,16 +176,17 @@ class AdmissionServer:
 def _work(reviews: SimpleQueue[Callable[[], None] | None]) -> None:
     while review := reviews.get():
         review()
-        del review  # and with it the body
+        del review  # free the request body while waiting for the next review
 
 
 def _decide(path: str, handler: Handler, request: Request, body: bytes) -> tuple[str, bytes]:
-    """Return the result for the metrics, and the AdmissionReview with the decision of `handler`."""
+    """Call `handler`. Return the value of the `result` metric label, and the AdmissionReview with the decision."""
     try:
         response = handler(request)
         return "allowed" if response.allowed else "denied", encode(body, request.uid, response)
     except BaseException as error:  # noqa: BLE001 - also SystemExit, which would end the connection without an answer
         # An HTTP error would count as an unreachable webhook, and the failure policy might then admit the object.
         _log.exception("%s failed for %.63s %.63s/%.253s", path, request.kind.kind, request.namespace, request.name)
-        message = f"the webhook failed with {type(error).__name__}; see its log"  # the message may contain secrets
+        # Leave the text of the exception out of the response, because it may contain secrets.
+        message = f"the webhook failed with {type(error).__name__}; see its log"
         return "failed", encode(body, request.uid, deny(message, code=500))

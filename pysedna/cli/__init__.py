@@ -1,7 +1,7 @@
-"""The `pysedna` command line: one module per subcommand, and `main`, which reports errors in one line.
+"""The `pysedna` command line. Each subcommand has its own module, and `main` reports errors as one-line messages.
 
-The modules of the subcommands import only click at the top and everything else when they run, so that each command
-starts fast.
+So that each command starts quickly, the subcommand modules import only click at module level. They import everything
+else when the command runs.
 """
 
 import os
@@ -17,7 +17,7 @@ from pysedna.cli.qrm import agent, webhook
 from pysedna.cli.sedna import demo, manager, status, tunnel, validate
 
 SIGNALLED = 130
-SECTIONS = {  # each in the order of use
+SECTIONS = {  # the headings of --help; within a section, the commands are in the order in which they are used
     "Write and run an operator": (
         new.command,
         models.command,
@@ -33,7 +33,10 @@ SECTIONS = {  # each in the order of use
 
 
 class _Commands(click.Group):
-    """Lists the commands under the headings of `SECTIONS`, and says in their errors where an option comes from."""
+    """A click group that lists its commands under the headings of `SECTIONS`.
+
+    If an error mentions an option that was not set on the command line, the group appends where the value came from.
+    """
 
     def invoke(self, ctx: click.Context) -> object:
         try:
@@ -43,7 +46,7 @@ class _Commands(click.Group):
             raise
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        width = max(map(len, self.commands))  # the same column in all sections
+        width = max(map(len, self.commands))  # align the descriptions of all sections in the same column
         for heading, commands in SECTIONS.items():
             with formatter.section(heading):
                 formatter.write_dl([(f"{each.name:{width}}", each.get_short_help_str()) for each in commands])
@@ -78,15 +81,15 @@ def main() -> None:
         Failure(str(error)).show()
         code = 1
     except BrokenPipeError:
-        _discard_stdout()  # the reader has exited: `pysedna crds | head`
+        _discard_stdout()  # the process that read our output has exited, as in `pysedna crds | head`
         code = 1
     except OSError as error:
         click.echo(f"error: {error}", err=True)
-        _discard_stdout()  # stdout itself may have failed, on a full disk
+        _discard_stdout()  # the error may have come from writing to stdout, for example on a full disk
         code = 1
     sys.exit(code)
 
 
 def _discard_stdout() -> None:
-    # Otherwise the interpreter would fail again when it flushes the buffered output at exit.
+    # Redirect stdout to /dev/null. Otherwise Python would fail again when it flushes the buffered output at exit.
     os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())

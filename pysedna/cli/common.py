@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 F = TypeVar("F", bound=Callable[..., object])
 ControlPlaneName = Literal["embedded", "real"]
 
-# A closed terminal sends SIGHUP. Under nohup it is ignored, and must not be waited for.
+# Closing a terminal sends SIGHUP. Under nohup, SIGHUP is set to be ignored, so it must not count as a stop signal.
 _HANGUP = (signal.SIGHUP,) if hasattr(signal, "SIGHUP") and signal.getsignal(signal.SIGHUP) != signal.SIG_IGN else ()
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, *_HANGUP)
 LOG_FORMATS = ("text", "json")
@@ -30,7 +30,7 @@ class Failure(click.ClickException):
 
     def __init__(self, message: str) -> None:
         super().__init__(message)
-        self.ctx = click.get_current_context(silent=True)  # as in a UsageError
+        self.ctx = click.get_current_context(silent=True)  # the same attribute as in click.UsageError
 
     def show(self, file: object = None) -> None:
         """Print `error: ...` to stderr; `file` is ignored."""
@@ -40,7 +40,7 @@ class Failure(click.ClickException):
 
 
 def require_linux(what: str) -> None:
-    """Raise a `Failure` on other systems, which says that `what` needs Linux."""
+    """Raise a `Failure` that says that `what` needs Linux, unless this system is Linux."""
     if sys.platform != "linux":
         raise Failure(f"{what} needs Linux, but this system is {sys.platform}")
 
@@ -54,7 +54,7 @@ def log_level_option(command: F) -> F:
 
 
 def control_plane_option(command: F) -> F:
-    """Add `--control-plane` to a command that starts a `LocalCluster`, within `control_plane_errors`."""
+    """Add `--control-plane` to a command. The command should start its `LocalCluster` inside `control_plane_errors`."""
     option = click.option(
         "--control-plane",
         type=click.Choice(["embedded", "real"]),
@@ -90,7 +90,7 @@ def connection_options(command: F) -> F:
 
 
 def namespace_option(action: str) -> Callable[[F], F]:
-    """Add `--namespace`, which can be repeated, to a command. `action` starts the help text."""
+    """Return a decorator that adds the repeatable option `--namespace`. The help text begins with `action`."""
     return click.option(
         "-n",
         "--namespace",
@@ -146,16 +146,17 @@ def address(context: click.Context, option: click.Parameter, value: str) -> str:
 
 @contextlib.contextmanager
 def stop_signal() -> Iterator[Callable[[], None]]:
-    """Yield a function that waits for STOP_SIGNALS. Within the block, they have no other effect until it returns.
+    """Block STOP_SIGNALS, and yield a function that waits until one of them arrives.
 
-    After that, a second Ctrl-C interrupts the shutdown. Other signals do not, because `timeout` and terminals send two.
+    Until that function returns, the signals have no other effect. Afterwards, a second Ctrl-C interrupts the shutdown.
+    A second SIGTERM or SIGHUP does not, because the `timeout` command and terminals send their signal twice.
     """
 
     def wait() -> None:
         signal.sigwait(STOP_SIGNALS)
         signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGINT])
 
-    # Blocked instead of handled: a handler could miss a signal that arrives just before the wait.
+    # Block the signals instead of installing a handler. A handler could miss a signal that comes just before the wait.
     signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
     try:
         yield wait
@@ -178,7 +179,11 @@ def print_yaml(documents: Iterable[object]) -> None:
 
 
 def set_up_logging(level: str, *, short: bool = False, as_json: bool = False) -> None:
-    """Log to stderr, at `level` and above, as text or as one JSON object per line. `short`: no date and logger."""
+    """Send log messages at `level` and above to stderr.
+
+    :param short: omit the date and the logger name from text output
+    :param as_json: write one JSON object per line instead of text
+    """
     from informers.redaction import redact_record
 
     stderr = logging.StreamHandler(sys.stderr)
@@ -230,7 +235,10 @@ def one_line_errors() -> Iterator[None]:
 
 
 def exit_at_once(error: Exception) -> NoReturn:
-    """Report the error and exit without waiting for threads, since workers that may no longer act may still run."""
+    """Report the error and exit immediately, without waiting for other threads.
+
+    Worker threads may still be running although they are no longer allowed to act, as after a loss of leadership.
+    """
     Failure(str(error)).show()
     logging.shutdown()
     sys.stderr.flush()
@@ -238,7 +246,7 @@ def exit_at_once(error: Exception) -> NoReturn:
 
 
 def connect(kubeconfig: str | None, context: str | None = None, **options: Unpack["ClientOptions"]) -> "Client":
-    """Create a client from `kubeconfig`, by default as `Client.from_environment` does."""
+    """Create a client from a kubeconfig and context. If neither is given, use `Client.from_environment`."""
     from informers import Client
 
     if kubeconfig is None and context is None:

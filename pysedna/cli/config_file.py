@@ -1,7 +1,7 @@
-"""The configuration file of `pysedna run`, `pysedna manager` and `pysedna qrm`: their options as YAML.
+"""The YAML configuration file that sets the options of `pysedna run`, `pysedna manager` and `pysedna qrm`.
 
-The keys are the names of the options in camelCase, and those that the configuration of Sedna's Global Manager has for
-the same settings. An option on the command line takes precedence over the file.
+The keys are the option names in camelCase. If the configuration of Sedna's Global Manager has a key for the same
+setting, that key is used. An option on the command line takes precedence over the file.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ _WITHOUT_EFFECT = {
 
 @dataclass(frozen=True, slots=True)
 class Setting:
-    """One value of the file. `key` has the keys of all levels, joined by dots."""
+    """One value in the file. `key` is the dotted path of the value, such as "websocket.port"."""
 
     key: str
     value: Any
@@ -60,7 +60,7 @@ def _load(context: click.Context, option: click.Parameter, path: str | None) -> 
 
 
 def read(path: Path, context: click.Context) -> dict[str, Any]:
-    """Return the values of the file by the names of the command's parameters. Raises UsageError."""
+    """Return the values in the file, keyed by the command's parameter names. Raises UsageError for an invalid file."""
     from informers import YAMLError, yaml
 
     try:
@@ -72,7 +72,7 @@ def read(path: Path, context: click.Context) -> dict[str, Any]:
     if not isinstance(document.value, dict):
         raise click.UsageError(f"{path}: expected lines such as 'logLevel: debug'")
     options = _options(context.command)
-    # Only the manager, which has --edge, also reads the files of Sedna's Global Manager.
+    # Only `pysedna manager`, the command with --edge, accepts the additional keys of Sedna's Global Manager.
     allowed = {*options, *_WITHOUT_EFFECT, _ADDRESS, _PORT} if "edge" in options else set(options)
     values: dict[str, Any] = {}
     places: dict[str, str] = {}
@@ -99,7 +99,7 @@ def read(path: Path, context: click.Context) -> dict[str, Any]:
 
 
 def _options(command: click.Command) -> dict[str, click.Option]:
-    """The options of a command by their keys in the file. Eager options, such as --help, are not settings."""
+    """Return the options of a command, indexed by their key in the file. Eager options such as --help are left out."""
     options = [option for option in command.params if isinstance(option, click.Option) and not option.is_eager]
     return {_SEDNA_NAMES.get(option.name or "", _camel_case(option.opts[-1])): option for option in options}
 
@@ -118,11 +118,11 @@ def _settings(document: Document, mapping: Mapping[str, Any], *path: str) -> Ite
 
 
 def _set(values: dict[str, Any], option: click.Option, value: Any, where: str, context: click.Context) -> None:
-    """Add the value of an option, or raise UsageError if the option does not accept it."""
+    """Store the value of an option in `values`, or raise UsageError if the option does not accept the value."""
     several = isinstance(value, list)
     if several and not option.multiple:
         raise click.UsageError(f"{where}: expected one value, got a list")
-    words = [str(item) for item in (value if several else [value])]  # as they would be on the command line
+    words = [str(item) for item in (value if several else [value])]  # strings, as on the command line
     given: Any = words if option.multiple else words[0]
     try:
         option.process_value(context, given)

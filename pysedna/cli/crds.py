@@ -12,8 +12,8 @@ from pysedna.cli.sedna.plugins import inspect_controllers
 def command(controller: ModuleLocation | None) -> None:
     """Print the CRDs that CONTROLLER defines, or by default those that `pysedna manager` needs.
 
-    CONTROLLER is a file or a module, as for `pysedna run`. Without it, the CRDs of installed plug-ins are printed after
-    those of Sedna.
+    CONTROLLER is a file or a module, as for `pysedna run`. If you omit CONTROLLER, the command prints the CRDs of
+    Sedna, followed by the CRDs of the installed plug-ins.
 
     Install them with: pysedna crds | kubectl apply -f -
     """

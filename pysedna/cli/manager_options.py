@@ -119,7 +119,10 @@ _OPTIONS = (
 
 
 def manager_options(*, http: str) -> Callable[[F], F]:
-    """Add the options to a command, which passes their values to `ManagerOptions`. `http`: the default address."""
+    """Return a decorator that adds the shared options to a command, which passes their values to `ManagerOptions`.
+
+    :param http: the default value of --http
+    """
 
     def add(command: F) -> F:
         for option in reversed((*_OPTIONS, http_option(http))):
@@ -131,7 +134,7 @@ def manager_options(*, http: str) -> Callable[[F], F]:
 
 @dataclass(frozen=True, kw_only=True)
 class ManagerOptions:
-    """The name of a manager and the values of the options. Raises UsageError if they do not fit together."""
+    """The name of a manager and the values of its options. Raises UsageError if the options conflict."""
 
     name: str
     kubeconfig: str | None
@@ -149,7 +152,8 @@ class ManagerOptions:
     log_level: str
     log_format: str
     http: str
-    sharded: bool = False  # only `run` has it: edge nodes connect to one Sedna manager, which needs all jobs
+    # Only `pysedna run` has --sharded. Edge nodes connect to a single Sedna manager, so that manager needs all jobs.
+    sharded: bool = False
 
     def __post_init__(self) -> None:
         if self.burst is not None and self.qps is None:
@@ -189,7 +193,7 @@ class ManagerOptions:
                 http=self.http or None,
             )
             setup(manager)
-            # Traces are exported only after setup, which may configure its own exporter.
+            # Start exporting traces only after `setup`, because `setup` may configure its own exporter.
             with export_traces(self.name), adjusting_switch_interval():
                 try:
                     manager.run()
@@ -202,7 +206,7 @@ class ManagerOptions:
         config = Config(self.lease_duration, self.renew_deadline, self.retry_period)
         try:
             config.validate()
-        except ElectionConfigError as error:  # its message names the fields, but the user knows the options
+        except ElectionConfigError as error:  # replace the field names in the message with the option names
             fields = "lease_duration|renew_deadline|retry_period"
             raise click.UsageError(re.sub(fields, lambda name: f"--{name[0].replace('_', '-')}", str(error))) from error
         return config

@@ -1,7 +1,7 @@
-"""Adds to an error where the options that it mentions come from, unless that is the command line.
+"""Appends to an error message where the options that it mentions were set, if that was not the command line.
 
-The code that raises an error only names the option, as in "--burst needs --qps". The user may never have typed it,
-because options also come from environment variables, the file of --config, and options.yaml.
+The code that raises an error only names the option, as in "--burst needs --qps". But the user may never have typed
+that option, because options also come from environment variables, the --config file, and options.yaml.
 """
 
 import re
@@ -12,13 +12,16 @@ from click.core import ParameterSource
 
 
 def remember(places: Mapping[str, str]) -> None:
-    """Note the place in a file from which each option, such as "--qps", takes its value if it is not given."""
+    """Record where in a file each option is set. `places` maps an option such as "--qps" to that location."""
     if context := click.get_current_context(silent=True):
         context.meta[__name__] = places
 
 
 def note(message: str, context: click.Context) -> str:
-    """Return what to append to `message`: the origin of each option that it mentions by name, value or path."""
+    """Return the text to append to `message`, which says where each option that the message mentions was set.
+
+    An option counts as mentioned if the message contains its name, its quoted value, or the path that is its value.
+    """
     words, notes = re.findall(r"--[\w-]+", message), []
     for option in context.command.params:
         source, flag = context.get_parameter_source(str(option.name)), option.opts[-1]

@@ -1,8 +1,9 @@
-"""Shortens Python's switch interval while a thread computes, so that informers and requests keep their pace.
+"""Shortens Python's thread switch interval while a thread is CPU-bound, so that informers and requests stay fast.
 
 A thread releases the GIL for each TLS record that it reads. If another thread is running Python code, getting the GIL
-back takes one switch interval: 5 ms by default, which limits a watch to about 130 pods per second. A permanently short
-interval would cost an ordinary operator a tenth more CPU time, so it applies only while waits are that long.
+back takes one switch interval. The default interval of 5 ms limits a watch to about 130 pods per second. A permanently
+short interval would cost an ordinary operator about 10% more CPU time. So the short interval is used only while
+measurements show long waits for the GIL.
 See "Beside a thread that computes" in docs/internals/performance.md.
 """
 
@@ -20,13 +21,16 @@ from typing import Self
 _log = logging.getLogger(__name__)
 _DEFAULT, _SHORT = 0.005, 0.00005
 _LONG_WAIT = _DEFAULT / 2
-_PROBES = 12  # among busy workers every second wait may be long, but beside a thread that computes they all are
-_FIRST_PROBE, _BETWEEN_PROBES = 1.0, 0.1  # seconds; at first, filling the caches keeps the interpreter busy
-_HOLD = 2.0  # seconds until the next probe, which needs the default interval
+# Take several measurements. Among busy workers, every other wait for the GIL may be long. Beside a CPU-bound thread,
+# all waits are long.
+_PROBES = 12
+# In seconds. The first probe is delayed, because filling the caches at startup keeps the interpreter busy.
+_FIRST_PROBE, _BETWEEN_PROBES = 1.0, 0.1
+_HOLD = 2.0  # seconds to keep the short interval; then the default is restored, because probing only works with it
 
 
 def _gil_wait() -> float:
-    """Let another thread take the GIL, and return the seconds until this one has it again."""
+    """Let another thread take the GIL, and return how many seconds the calling thread took to get it back."""
     started = time.monotonic()
     time.sleep(0.0002)
     return time.monotonic() - started
@@ -42,9 +46,9 @@ def _core_wait() -> float:
 
 
 class SwitchInterval:
-    """Adjusts `sys.setswitchinterval`. A context manager that restores the default.
+    """Adjusts `sys.setswitchinterval`. As a context manager, it restores the default interval on exit.
 
-    The setting belongs to the whole process, so this does nothing if the program has chosen an interval itself.
+    The interval applies to the whole process, so this class does nothing if the program has set an interval itself.
     """
 
     def __init__(self, gil_wait: Callable[[], float] = _gil_wait, core_wait: Callable[[], float] = _core_wait) -> None:
@@ -58,7 +62,10 @@ class SwitchInterval:
         self._restore()
 
     def adjust(self, now: float) -> None:
-        """Choose the interval. Call it several times per second with a monotonic time; it blocks for a moment."""
+        """Measure the waits for the GIL, and choose the interval.
+
+        Call this method several times per second with a monotonic time. It blocks briefly while it measures.
+        """
         if self._short_until is not None and now < self._short_until:
             return
         self._restore()
@@ -75,7 +82,8 @@ class SwitchInterval:
             if (wait := self._gil_wait()) < _LONG_WAIT:
                 return False
             total += wait
-        # On an overloaded node the waits are long too, but a short interval would only add to the load.
+        # Subtract the time spent waiting for a CPU core. On an overloaded node the waits are long too, but a short
+        # interval would only add to the load.
         return total - (self._core_wait() - before) >= _PROBES * _LONG_WAIT
 
     def _restore(self) -> None:

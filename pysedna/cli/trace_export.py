@@ -1,7 +1,8 @@
 """Exports the traces of `pysedna run` and `pysedna manager` if the environment names an OTLP endpoint.
 
-The SDK reads all other `OTEL_*` variables itself, such as those for headers, certificates and sampling. A platform may
-set these variables in every pod, so a manager that cannot export logs a warning and runs without traces.
+The OpenTelemetry SDK reads all other `OTEL_*` variables itself, such as those for headers, certificates and sampling.
+A platform may set these variables in every pod, even if the operator does not support them. So if traces cannot be
+exported, the manager logs a warning and runs without traces instead of failing.
 """
 
 import logging
@@ -15,9 +16,11 @@ _PROTOCOL = "http/protobuf"
 
 @contextmanager
 def export_traces(service: str) -> Iterator[None]:
-    """Export spans during the block, and the remaining ones at its end. `service`: the default of `service.name`.
+    """Export spans while the block runs, and flush the remaining spans when it ends.
 
     Does nothing if the program has configured its own tracer provider.
+
+    :param service: the default value of the resource attribute `service.name`
     """
     if not _should_export():
         yield

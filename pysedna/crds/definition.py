@@ -47,13 +47,15 @@ def crd(
     """Return the CustomResourceDefinition of the kind that `type_` describes.
 
     Fields without a default are required. The API server fills in defaults, and checks constraints such as
-    `Annotated[int, Meta(ge=1)]` and each `rule`. What it accepts can be decoded, unless your own validators refuse it.
+    `Annotated[int, Meta(ge=1)]` and each `rule`. Every object that the API server accepts can be decoded, unless your
+    own validators reject it.
 
-    If the status has observedGeneration, it is -1 in a new object (0 if it cannot be negative), so that ``helm --wait``
-    and Flux wait until the controller sets it. This is left out if the status has a required field or a `rule`.
+    If the status has the field observedGeneration, the field defaults to -1 in a new object, or to 0 if it cannot be
+    negative. This makes ``helm --wait`` and Flux wait until the controller sets the field. The default is left out if
+    the status has a required field or a `rule`.
 
-    The docstrings of classes, and those below fields, become descriptions. The most deeply nested ones are left out if
-    the definition would be too large for `kubectl apply`, as with a pod template.
+    Class docstrings and the docstrings below fields become descriptions in the schema. If the definition would be too
+    large for `kubectl apply`, as can happen with a pod template, the most deeply nested descriptions are left out.
 
     >>> import msgspec
     >>> class BackupSpec(msgspec.Struct):
@@ -63,21 +65,25 @@ def crd(
     >>> crd(Backup, "example.com/v1", columns={"Schedule": ".spec.schedule"})["metadata"]
     {'name': 'backups.example.com'}
 
-    :param type_: a `CustomResource`, struct, dataclass or pydantic model with the name of the kind and its fields, such
-        as `spec`; without `status`, any status is allowed. A class attribute `kind` takes the place of its name
+    :param type_: a `CustomResource`, struct, dataclass or pydantic model that has the fields of the kind, such as
+        `spec`. The name of the class is the name of the kind, unless the class has an attribute `kind`. If the class
+        has no `status` field, any status is allowed
     :param api_version: "group/version"; by default the `api_version` of the class
-    :param versions: the other versions to serve; `type_` is the one that is stored. Each is a class, which gets the
-        same columns and scale, or the result of `crd` for it. If their schemas differ, see `Manager.conversion`
-    :param plural: in lower case; by default the English plural of the kind
+    :param versions: the other versions to serve; `type_` is the storage version. Each entry is either a class, which
+        gets the same columns and scale as `type_`, or the result of calling `crd` on a class. If the schemas of the
+        versions differ, see `Manager.conversion`
+    :param plural: the plural name in lower case; by default the English plural of the kind
     :param short_names: abbreviations for kubectl
     :param categories: groups of kinds for `kubectl get`, such as "all"
-    :param columns: {title: JSONPath} of what `kubectl get` shows besides name and age; by default the Ready
-        condition, if the status has conditions
-    :param wide_columns: the same for `kubectl get -o wide`
-    :param scale: enables `kubectl scale`: the paths of the desired and the observed replicas, such as
-        ``(".spec.replicas", ".status.replicas")``, and for autoscalers that of a label selector as a string
+    :param columns: the columns that `kubectl get` shows besides name and age, as {title: JSONPath}; by default the
+        Ready condition, if the status has conditions
+    :param wide_columns: additional columns for `kubectl get -o wide`, in the same form as `columns`
+    :param scale: the paths of the desired and the observed number of replicas, such as
+        ``(".spec.replicas", ".status.replicas")``, which enable `kubectl scale`. For autoscalers, add a third path to
+        a string field that holds a label selector
     :param namespaced: False makes the kind cluster-scoped
-    :param max_name_length: refuse longer names. Use 63 if the name becomes a label, and less if it gets a suffix
+    :param max_name_length: the API server rejects objects with longer names. Use 63 if the name is used as a label
+        value, and less if a suffix is appended to the name
     :raises TypeError: the API server cannot validate a field, such as a union; the message names the field
     :raises ValueError: `api_version` or a name is invalid, a path does not lead to a suitable field, or one of
         `versions` is repeated or has another group, kind or scope
@@ -137,19 +143,23 @@ def crd(
 
 @checked
 def rule(expression: str, message: str) -> msgspec.Meta:
-    """Return a rule for the annotated field, in CEL. The API server refuses other values with the message.
+    """Return a CEL validation rule for a field, to be used in `Annotated`.
 
-    In the expression, `self` is the value, and `oldSelf` what it was before an update. So a rule can compare fields:
+    The API server rejects values that violate the rule. In the expression, `self` is the value of the field, and
+    `oldSelf` is the value before an update. A rule on a nested object can compare the fields of that object:
     `Annotated[Replicas, rule("self.min <= self.max", "min must be less than or equal to max")]`.
 
-    :param expression: true for valid values; becomes an entry of ``x-kubernetes-validations``
-    :param message: what the user reads after the path of the field
+    :param expression: a CEL expression that is true for valid values; becomes an entry of ``x-kubernetes-validations``
+    :param message: the error message, which the user sees after the path of the field
     """
     return msgspec.Meta(extra_json_schema={"x-kubernetes-validations": [{"rule": expression, "message": message}]})
 
 
 def without_descriptions(schema: Json) -> Json:
-    """Return a copy of a schema that equals that of another one if both allow the same objects."""
+    """Return a copy of a schema without descriptions and with sorted `required` lists.
+
+    Compare such copies to find out whether two schemas allow the same objects.
+    """
     result = copy.deepcopy(schema)
     parts = [result]
     while parts:
@@ -186,12 +196,17 @@ def _add_version(spec: Json, definition: Mapping[str, Any]) -> None:
         spec["versions"].append({**version, "storage": False})
         stored, added = (without_descriptions(v["schema"]["openAPIV3Schema"]) for v in (spec["versions"][0], version))
         if added != stored:
-            # The default strategy would silently drop the fields that differ. This one is refused without a webhook.
+            # The default conversion strategy would silently drop the fields that differ between the versions. With the
+            # strategy Webhook, the API server rejects the CRD until a webhook is configured.
             spec["conversion"] = {"strategy": "Webhook"}
 
 
 def _root_schema(described: Json, kind: str, namespaced: bool) -> Json:
-    """Return the schema of a whole object. The server decides its metadata, and creates it without a status."""
+    """Return the schema of a whole object.
+
+    The API server controls the metadata and creates objects without a status. Raises TypeError if the class requires
+    a field that the API server does not always provide, or forbids unknown fields.
+    """
     if "properties" not in described:
         raise TypeError(f"{kind}: expected a class with fields, such as a CustomResource")
     fields = described["properties"]
@@ -213,7 +228,7 @@ def _root_schema(described: Json, kind: str, namespaced: bool) -> Json:
 
 
 def _check_empty_status(type_: type) -> None:
-    """Raise TypeError if the status of a new object cannot be created, as for a `Status` with a required field."""
+    """Raise TypeError if the default status cannot be constructed, for example because it has a required field."""
     for field in msgspec.structs.fields(type_) if issubclass(type_, msgspec.Struct) else ():
         if field.name == "status" and callable(field.default_factory):
             try:
@@ -238,7 +253,7 @@ def _children(schema: Json) -> list[Json]:
 
 
 def _column(title: str, path: str, schema: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a column whose type is that of the field. A path with a filter always shows text."""
+    """Return a printer column with the type of the field at `path`. A path with a filter gets the type string."""
     if not path.startswith("."):
         raise ValueError(f"column {title!r}: expected a path such as '.spec.size', got {path!r}")
     field = _field(schema, path, f"column {title!r}") if re.fullmatch(_PLAIN_PATH, path) else {}
@@ -259,7 +274,10 @@ def _scale(paths: Sequence[str], schema: Json) -> dict[str, str]:
 
 
 def _field(schema: Mapping[str, Any], path: str, subject: str) -> Mapping[str, Any]:
-    """Return the schema at a path, which is empty where any field is allowed. Raises ValueError for a wrong name."""
+    """Return the schema of the field at `path`, or an empty schema if any field is allowed there.
+
+    Raises ValueError if the path contains an unknown field name.
+    """
     for name in path.removeprefix(".").split("."):
         known = schema.get("properties", {})
         if known and name not in known:

@@ -1,4 +1,4 @@
-"""Finds the descriptions that `kubectl explain` shows: the docstrings of classes, and those below their fields."""
+"""Finds the descriptions that `kubectl explain` shows, in class docstrings and in the docstrings below fields."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ _LISTED_FIELD = re.compile(r"^\s*\* \*\*(\w+)\*\* ``.*?`` -", re.MULTILINE)
 def class_description(cls: type) -> str:
     """Return the docstring that the author of a class wrote, or ""."""
     text = inspect.cleandoc(vars(cls).get("__doc__") or "")
-    is_signature = text.startswith(f"{cls.__name__}(")  # what dataclasses generate
+    is_signature = text.startswith(f"{cls.__name__}(")  # a dataclass without a docstring gets its signature as one
     return "" if is_signature else text.partition(_FIELD_LIST)[0].strip()
 
 
 def field_descriptions(cls: type) -> dict[str, str]:
-    """Return the descriptions of the fields of a class by their Python names, including inherited ones."""
+    """Return the descriptions of a class's fields, including inherited fields, keyed by their Python names."""
     if listed := (cls.__doc__ or "").partition(_FIELD_LIST)[2]:
         _, *parts = _LISTED_FIELD.split(listed)
         return {name: " ".join(text.split()) for name, text in zip(parts[::2], parts[1::2], strict=True)}

@@ -1,7 +1,7 @@
-"""The schemas of values that JSON holds as strings.
+"""The schemas of values that are encoded as JSON strings, such as dates and UUIDs.
 
-Each has a pattern, because the formats of the API server accept more than Python parses: the year 0, the offset +99:99,
-UUIDs that lack some of their hyphens.
+The schemas use patterns, because the API server's formats accept values that Python cannot parse. Examples are the
+year 0, the UTC offset +99:99, and UUIDs that lack some of their hyphens.
 """
 
 from collections.abc import Mapping
@@ -25,7 +25,8 @@ FORMATS: Mapping[str, Mapping[str, object]] = {
     "date-time": _string(f"{_DATE}T{_TIME}{_ZONE}", format="date-time"),
     "date": _string(_DATE, format="date"),
     "time": _string(f"{_TIME}{_ZONE}?"),
-    "duration": _string(f"-?P({_DAYS}{_WITHIN_DAY}?|{_WITHIN_DAY})"),  # ISO 8601; the server's format is that of Go
+    # An ISO 8601 duration. The API server's format "duration" cannot be used, because it expects Go's syntax.
+    "duration": _string(f"-?P({_DAYS}{_WITHIN_DAY}?|{_WITHIN_DAY})"),
     "uuid": _string(f"{_HEX}{{8}}(-{_HEX}{{4}}){{3}}-{_HEX}{{12}}"),
     "decimal": _string(r"-?\d+(\.\d+)?([eE][+-]?\d{1,4})?"),
     "base64": _string(f"({_BASE64}{{4}})*({_BASE64}{{2}}==|{_BASE64}{{3}}=)?"),

@@ -1,7 +1,7 @@
 """Describes the types that msgspec decodes as JSON Schema.
 
-`msgspec.json.schema` is more lenient than the decoder: it allows any string for a datetime or an integer key. It also
-drops the rules of an optional struct, and its errors do not name the field.
+`msgspec.json.schema` is not used, because it is more lenient than the decoder: it allows any string for a datetime or
+an integer key. It also drops the rules of an optional struct, and its errors do not name the field.
 """
 
 from __future__ import annotations
@@ -22,7 +22,8 @@ from pysedna.crds.patterns import for_server
 _Class = inspect.StructType | inspect.DataclassType | inspect.TypedDictType
 _NO_TUPLES = "a structural schema has no tuples of several types; use a list or a struct"
 
-# Types with other constraints than these, such as a time without a zone, have no schema.
+# The types that have a fixed schema. Variants with other constraints, such as a time that forbids a time zone, are
+# not supported.
 _FIXED: Sequence[tuple[inspect.Type, Mapping[str, object]]] = (
     (inspect.AnyType(), {}),
     (inspect.RawType(), {}),
@@ -41,8 +42,8 @@ _FIXED: Sequence[tuple[inspect.Type, Mapping[str, object]]] = (
 
 
 def json_schema(type_: type) -> Json:
-    """Return the schema of a type. Raises TypeError with the path of a field that has none."""
-    _refuse_tuples(type_, type_.__name__, {})
+    """Return the schema of a type. If a field has no schema, raise TypeError with the path of that field."""
+    _reject_tuples(type_, type_.__name__, {})
     try:
         info = inspect.type_info(type_)
     except TypeError as error:
@@ -50,16 +51,20 @@ def json_schema(type_: type) -> Json:
     return _schema(info, type_.__name__, ())
 
 
-def _refuse_tuples(hint: Any, path: str, seen: dict[int, object]) -> None:
-    """Raise TypeError for a tuple of fixed length. msgspec 0.23 segfaults on its union with a constrained type."""
+def _reject_tuples(hint: Any, path: str, seen: dict[int, object]) -> None:
+    """Raise TypeError if the type contains a fixed-length tuple.
+
+    This check must run before msgspec inspects the type, because msgspec 0.23 segfaults on a union of such a tuple and
+    a constrained type.
+    """
     origin, arguments = get_origin(hint), getattr(hint, "__args__", ())
     if id(hint) in seen or origin is ClassVar:
         return
-    seen[id(hint)] = hint  # a hint need not be hashable; the reference keeps its id from being reused
+    seen[id(hint)] = hint  # keyed by id, as a hint may be unhashable; storing the hint keeps its id from being reused
     if origin is tuple and hasattr(hint, "__args__") and ... not in arguments:
         raise TypeError(f"{path}: {_NO_TUPLES}")
     base = origin or hint
-    # what a `type` statement, a NewType and a TypeVar stand for
+    # Follow a `type` alias to its value, a NewType to its supertype, and a TypeVar to its bound.
     parts = [("", getattr(base, name, None)) for name in ("__value__", "__supertype__", "__bound__")]
     step = "[]" if isinstance(origin, type) and issubclass(origin, Collection) else ""
     parts += [(step, argument) for argument in arguments]
@@ -68,11 +73,11 @@ def _refuse_tuples(hint: Any, path: str, seen: dict[int, object]) -> None:
     elif isinstance(origin, type) and origin is not UnionType:
         parts.append(("", origin))
     for step, part in parts:
-        _refuse_tuples(part, path + step, seen)
+        _reject_tuples(part, path + step, seen)
 
 
 def _field_hints(cls: type) -> list[tuple[str, Any]]:
-    """Return the step to each field of a class, and its type."""
+    """Return the path segment (such as ".name") and the type of each field of a class."""
     with suppress(NameError, TypeError):  # msgspec reports the annotations that it needs and cannot resolve
         if issubclass(cls, msgspec.Struct):
             return [(f".{field.encode_name}", field.type) for field in msgspec.structs.fields(cls)]
@@ -81,7 +86,7 @@ def _field_hints(cls: type) -> list[tuple[str, Any]]:
 
 
 def _undecodable_field(type_: Any, seen: tuple[Any, ...]) -> str:
-    """Return the path within a type to the field that msgspec refuses."""
+    """Return the path, within a type, of the field whose type msgspec does not support."""
     if isinstance(type_, type):
         parts = [(f".{name}", hint) for name, hint in get_type_hints(type_, include_extras=True).items()]
     else:

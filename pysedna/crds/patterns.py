@@ -1,8 +1,10 @@
-"""The regular expressions of schemas, which the API server reads as RE2.
+"""Checks and adapts the regular expressions in schemas, which the API server interprets as RE2.
 
-The decoder of a field reads the same pattern in another dialect, whose classes are not limited to ASCII. It must accept
-every value that the server does. google-re2 is imported on first use. It belongs to the extra `localcluster`, because
-it has no wheels for musl and free-threaded Python; without it `crd` checks less, but has the same result.
+The decoder of a field interprets the same pattern in another regex dialect, whose character classes are not limited to
+ASCII. The decoder must accept every value that the API server accepts.
+
+google-re2 is imported on first use. It is an optional dependency in the extra `localcluster`, because it has no wheels
+for musl and free-threaded Python. Without google-re2, `crd` performs fewer checks but generates the same CRD.
 """
 
 from __future__ import annotations
@@ -14,7 +16,7 @@ from functools import lru_cache
 from typing import Any
 
 SEPARATORS = r"\p{Z}"
-"""The class of Unicode's spaces. It is the only syntax that `for_server` adds and Python lacks."""
+"""The character class of Unicode spaces. It is the only syntax added by `for_server` that `re` does not support."""
 
 _SPACES = rf"\s\v\x1c-\x1f\x85{SEPARATORS}"  # what \s means to Python
 _TOKEN = re.compile(
@@ -22,13 +24,17 @@ _TOKEN = re.compile(
     r"| \[(?P<negated>\^)?\]?(\[:\^?\w+:\]|\\.|[^]\\])*\]",
     re.VERBOSE | re.DOTALL,
 )
-# All of ASCII, then a space, a digit and a letter beyond it, and two letters that only Python folds to "i".
+# The characters on which the two dialects are compared: all of ASCII, a non-ASCII space, digit and letter, and two
+# letters that only Python matches with "i" when it ignores case.
 _PROBES = "".join(map(chr, range(128))) + "\xa0\u0663\xe9\u0130\u0131"
 _MEMORY = 1 << 27  # in bytes; the default is too small for patterns that Go accepts, such as \pL{1,1000}
 
 
 def syntax_error(pattern: str) -> str:
-    """Return why the API server refuses a pattern, or "". Raises ModuleNotFoundError without google-re2."""
+    """Return the reason why the API server would reject a pattern, or "" if the pattern is valid.
+
+    Raises ModuleNotFoundError if google-re2 is not installed.
+    """
     try:
         _compile(pattern)
     except ValueError as error:
@@ -37,7 +43,10 @@ def syntax_error(pattern: str) -> str:
 
 
 def matches(pattern: str, text: str) -> bool:
-    """Whether the API server finds a pattern in a text. Raises ValueError if it is invalid, or ModuleNotFoundError."""
+    """Return whether the API server would find a match for the pattern in the text.
+
+    Raises ValueError if the pattern is invalid, and ModuleNotFoundError if google-re2 is not installed.
+    """
     return _compile(pattern).search(text.encode(errors="replace")) is not None
 
 
@@ -45,7 +54,8 @@ def matches(pattern: str, text: str) -> bool:
 def _compile(pattern: str) -> Any:
     import re2
 
-    if any(token[0] == r"\C" for token in _TOKEN.finditer(pattern)):  # Go lacks only this part of RE2
+    # \C is the only RE2 syntax that Go's regexp package does not support.
+    if any(token[0] == r"\C" for token in _TOKEN.finditer(pattern)):
         raise ValueError(r"invalid escape sequence: \C")
     options = re2.Options()
     options.log_errors, options.never_capture, options.max_mem = False, True, _MEMORY
@@ -56,12 +66,12 @@ def _compile(pattern: str) -> Any:
 
 
 def for_server(pattern: str, path: str, search: Callable[[str, str], object] = re.search) -> str:
-    """Return the pattern with which the API server accepts only values that the decoder accepts.
+    """Adapt a pattern so that the API server accepts only values that the decoder also accepts.
 
-    :param pattern: what the decoder checks
-    :param path: the field, for errors
-    :param search: the decoder's test of a pattern and a text
-    :raises TypeError: the two read a part of the pattern differently
+    :param pattern: the pattern that the decoder checks
+    :param path: the path of the field, for error messages
+    :param search: the function with which the decoder matches a pattern against a text
+    :raises TypeError: the API server and the decoder interpret a part of the pattern differently
     """
     flags = "(?i)" if re.search(r"\(\?[a-zA-Z]*i", pattern) else ""
 

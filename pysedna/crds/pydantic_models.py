@@ -1,4 +1,7 @@
-"""Describes pydantic models as JSON Schema. Imported only for such a model, so pydantic is not a dependency."""
+"""Describes pydantic models as JSON Schema.
+
+This module is imported only when a pydantic model is used, so pydantic is not a required dependency.
+"""
 
 from __future__ import annotations
 
@@ -15,19 +18,20 @@ from pysedna.crds.descriptions import field_descriptions
 from pysedna.crds.formats import FORMATS
 from pysedna.crds.patterns import for_server
 
-_PROBLEM = "x-problem"  # marks a part that has no schema, until its path is known
-_ENGINE = "x-regex-engine"  # marks a string whose pattern pydantic checks, until its path is known
+# Temporary keys that `_Generator` adds to a schema. They are handled in `_inline`, which knows the path of the field.
+_PROBLEM = "x-problem"  # marks a part that cannot be expressed as a schema
+_ENGINE = "x-regex-engine"  # names the regex engine with which pydantic checks a string's pattern
 _LIMITS = {"ge", "gt", "le", "lt", "now_op"}
 
 
 def json_schema(model: type[BaseModel]) -> Json:
-    """Return the schema of a model. Raises TypeError with the path of a field that has none."""
+    """Return the schema of a model. If a field has no schema, raise TypeError with the path of that field."""
     schema = model.model_json_schema(schema_generator=_Generator)
     return _inline(schema, schema.pop("$defs", {}), model.__name__, ())
 
 
 class _Generator(GenerateJsonSchema):
-    """Keeps what pydantic leaves out of its schemas."""
+    """A schema generator that keeps information which pydantic normally leaves out of its schemas."""
 
     def handle_invalid_for_json_schema(self, schema: Any, error_info: str) -> Json:
         return {_PROBLEM: error_info}

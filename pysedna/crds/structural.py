@@ -1,7 +1,7 @@
 """Converts JSON Schema to a structural schema, the subset of OpenAPI v3.0 that the API server accepts.
 
-It has no references and no unions, each part has a type, and each default is valid. The rules are those of
-apiextensions-apiserver, in ``pkg/apis/apiextensions/validation``.
+A structural schema has no references and no unions, each part has a type, and each default is valid. These rules come
+from ``pkg/apis/apiextensions/validation`` in apiextensions-apiserver.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _KEYWORD = re.compile(
 def structural_schema(type_: type) -> Json:
     """Return the structural schema of a type.
 
-    :raises TypeError: it has none; the message names the field
+    :raises TypeError: the type cannot be expressed as a structural schema; the message names the field
     """
     return to_structural(json_schema(type_), type_.__name__)
 
@@ -46,7 +46,11 @@ def json_schema(type_: type) -> Json:
 
 
 def to_structural(given: Json, path: str, *, optional: bool = False) -> Json:
-    """Convert the part of a schema at `path`. `optional`: it is a field that may be missing. Raises TypeError."""
+    """Convert `given`, the part of a JSON Schema at `path`, to a structural schema.
+
+    :param optional: whether `given` describes a field that may be absent
+    :raises TypeError: `given` cannot be expressed as a structural schema
+    """
     schema = {name: value for name, value in _without_union(given, path).items() if name not in _COMMENTS}
     if "enum" in schema:
         _convert_enum(schema, path)
@@ -61,25 +65,29 @@ def to_structural(given: Json, path: str, *, optional: bool = False) -> Json:
         raise TypeError(f"{path}: a structural schema does not allow {', '.join(unknown)}")
     default = schema.pop("default", None)
     if optional and default is None and "nullable" not in given:
-        schema.pop("nullable", None)  # the server then removes a null, which means the same
-    # A default that is left out is filled in by the decoder. The server drops empty ones, and kubectl drops nulls.
+        schema.pop("nullable", None)  # the API server then drops a null value, and an absent field means the same
+    # Omit empty defaults, which the API server drops, and defaults that contain null, because kubectl drops nulls.
+    # The decoder still fills in an omitted default.
     if default not in (None, [], {}) and (default := _default(default, schema, path)) != {} and not _has_null(default):
         schema["default"] = default
     return schema
 
 
 def unobserved_status(root: Json) -> Json | None:
-    """Return a default for the status that says that no generation was observed, or None if there is no valid one.
+    """Return a default status whose observedGeneration shows that no generation has been observed yet.
 
-    kstatus, which Helm and Flux use, takes an object without observedGeneration to be up to date.
+    Returns None if the schema allows no such default. The default is needed because kstatus, which Helm and Flux use,
+    considers an object without observedGeneration to be up to date.
     """
     status = root["properties"]["status"]
     field = status.get("properties", {}).get("observedGeneration", {})
     if field.get("type") != "integer":
         return None
     if _RULES in status or _RULES in field or any("status" in each["rule"] for each in root.get(_RULES, ())):
-        return None  # only the server can evaluate a rule, and it would refuse the definition or each update
-    for generation in (-1, 0):  # the first one is 1
+        # Only the API server can evaluate a CEL rule. If the default violated the rule, the API server would reject
+        # the CRD or every update.
+        return None
+    for generation in (-1, 0):  # both are below the generation of a new object, which is 1
         default = {**status.get("default", {}), "observedGeneration": generation}
         if _is_valid(generation, field) and _is_valid(default, status):
             return default
@@ -108,7 +116,8 @@ def _merge_choices(choices: list[Json], path: str) -> Json:
         case [{"type": "integer", **first}, {"type": "number", **second}] if first == second:
             return {"type": "number", **first}
         case [{"type": "integer", **first}, {"type": "string", **second}]:
-            if not {*first, *second} & {"enum", "format", _RULES}:  # the others apply to values of one type only
+            # The remaining keywords can be merged, because each of them applies only to integers or only to strings.
+            if not {*first, *second} & {"enum", "format", _RULES}:
                 return {_INT_OR_STRING: True, **first, **second}
     raise TypeError(f"{path}: a structural schema does not allow a union of several types, except int | str")
 
@@ -130,11 +139,12 @@ def _convert_constraints(schema: Json, path: str) -> None:
             schema[limit] = stricter(schema[flag], schema.get(limit, schema[flag]))
             schema[flag] = schema[limit] == schema[flag]
     if "format" in schema and schema.get("type") == "string":
-        # kube-apiserver 1.34 accepts a list for a string that has a format. No list satisfies both of these limits.
+        # kube-apiserver 1.34 wrongly accepts a list for a string field that has a format. These contradictory limits
+        # make it reject every list.
         schema |= {"minItems": 1, "maxItems": 0}
     if "multipleOf" in schema and schema.get("type") == "number":
         raise TypeError(f"{path}: the API server rounds when it checks multiple_of on a float; use an integer")
-    with suppress(ModuleNotFoundError):  # the server then reports it
+    with suppress(ModuleNotFoundError):  # without google-re2, an invalid pattern is only reported by the API server
         if "pattern" in schema and (error := patterns.syntax_error(schema["pattern"])):
             raise TypeError(f"{path}: the pattern is not valid in the API server's syntax (RE2): {error}")
 
@@ -187,7 +197,10 @@ def _default(value: Any, schema: Json, path: str) -> Any:
 
 
 def _is_valid(value: Any, schema: Json) -> bool:
-    """Whether a value satisfies a schema, apart from the values in it. jsonschema is too heavy a dependency for it."""
+    """Return whether a value satisfies a schema, without checking the values nested in it.
+
+    The jsonschema package could do this, but it is too heavy a dependency for this one check.
+    """
     actual = _TYPES.get(type(value))
     types = ("integer", "string") if _INT_OR_STRING in schema else (schema.get("type", actual),)
     checks = [actual in types or (actual == "integer" and "number" in types), value in schema.get("enum", [value])]

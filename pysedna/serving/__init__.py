@@ -1,4 +1,6 @@
-"""What all servers share: addresses, and limits on connections, bytes and time. See docs/internals/servers.md.
+"""Code that all servers share: address parsing, and limits on connections, memory and time.
+
+See docs/internals/servers.md.
 
 Only `pysedna.serving.http` needs aiohttp.
 """

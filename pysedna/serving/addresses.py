@@ -9,7 +9,10 @@ _BACKLOG = 2048
 
 
 def parse_address(text: str) -> tuple[str, int]:
-    """Parse `host:port`, with an IPv6 host in brackets, or without a host for all addresses. Raises ValueError."""
+    """Parse `host:port` into the host and the port. Raises ValueError if the address is malformed.
+
+    An IPv6 host is written in brackets. An empty host means all addresses.
+    """
     host, colon, port = text.rpartition(":")
     if not colon or "/" in host or not port.isdigit() or int(port) > 65535:
         raise ValueError(f"expected an address such as 127.0.0.1:8080, got {text!r}")
@@ -17,7 +20,10 @@ def parse_address(text: str) -> tuple[str, int]:
 
 
 def family_of(host: str) -> socket.AddressFamily:
-    """Return the family of the socket that serves `host`. One for "" serves IPv6 and IPv4, if this machine has IPv6."""
+    """Return the address family for a socket that listens on `host`.
+
+    For the empty host, the family is IPv6 if this machine supports dual-stack sockets, which also accept IPv4.
+    """
     return socket.AF_INET6 if ":" in host or (not host and socket.has_dualstack_ipv6()) else socket.AF_INET
 
 
@@ -28,7 +34,7 @@ def listen(host: str, port: int) -> socket.socket:
     try:
         listener = socket.create_server((host, port), family=family, backlog=_BACKLOG, dualstack_ipv6=dualstack)
     except OSError as error:
-        reason = str(error.strerror).partition(" (while")[0]  # callers name the address themselves
+        reason = str(error.strerror).partition(" (while")[0]  # drop the address; callers add it to their own message
         raise OSError(error.errno, reason) from None
     listener.setblocking(False)
     after_fork(listener, disown_socket)  # a forked child must not keep the port open
@@ -36,7 +42,7 @@ def listen(host: str, port: int) -> socket.socket:
 
 
 def is_loopback(host: str) -> bool:
-    """Whether only this machine can connect to a server that listens on `host`."""
+    """Return whether only this machine can connect to a server that listens on `host`."""
     if host == "localhost":
         return True
     try:

@@ -1,7 +1,10 @@
-"""Which connections a server closes to stay within its limits. No I/O and no clock.
+"""Decides which connections a server closes to stay within its limits. This module uses no I/O and no clock.
 
-A full server that refuses new clients can be blocked by a few silent ones. So it closes the connections that it has
-waited for the longest, and those that take the most memory: probes and reviews are quick and small.
+If a full server simply turned new clients away, a few clients that send nothing could block it. So the server evicts
+the connections that have kept it waiting the longest, and the connections that use the most memory. Legitimate
+requests, such as health probes and admission reviews, are quick and small, so they are rarely affected.
+
+A connection is called *waiting* if it is neither active nor idle, that is, in the phase RECEIVING, QUEUED or SENDING.
 """
 
 from __future__ import annotations
@@ -25,19 +28,26 @@ class Limits:
 
     connections: int
     buffered_bytes: int
-    """Of the requests and responses of all connections together."""
+    """The maximum bytes buffered for the requests and responses of all connections together."""
     body_bytes: int = 0
-    """Of one request."""
+    """The maximum size of one request body."""
     request_seconds: float = 10.0
-    """For the TLS handshake, the headers and the body together; and again for reading a small response."""
+    """The time allowed for the TLS handshake, the request headers and the body together.
+
+    The client gets the same time again to read a small response.
+    """
     idle_seconds: float = 120.0
-    """Between requests. Go clients close after 90 s, and do not repeat a POST if the server closes first."""
+    """The time that a connection may stay idle between requests.
+
+    Go clients close idle connections after 90 s. They do not retry a POST if the server closes the connection first,
+    so the default is longer than that.
+    """
     waiting: int = 512
-    """How many of the connections may be neither active nor idle."""
+    """The maximum number of waiting connections, which are the connections that are neither active nor idle."""
     grace_seconds: float = 1.0
     """How long a waiting connection is safe from eviction, so that a burst of real clients is served in turn.
 
-    After an eviction a tenth of it applies for a while, so that the listen queue keeps moving in a flood.
+    For a while after an eviction, only a tenth of this time applies, so that the listen queue keeps moving in a flood.
     """
 
 
@@ -48,7 +58,7 @@ class Phase(enum.Enum):
     QUEUED = enum.auto()
     """The request is complete, but the server has not started to work on it."""
     ACTIVE = enum.auto()
-    """The server works on the request, or streams. The handler limits the time."""
+    """The server is handling the request or streaming a response. There is no deadline; the handler limits the time."""
     SENDING = enum.auto()
     IDLE = enum.auto()
 
@@ -65,7 +75,8 @@ class _State:
 class Connections(Generic[C]):
     """The open connections of one server. Not thread-safe. Times are in seconds.
 
-    The caller closes the connections that a method returns. They are already removed, and later calls ignore them.
+    Several methods return connections that the caller must close. Those connections have already been removed, and
+    later calls ignore them.
     """
 
     def __init__(self, limits: Limits) -> None:
@@ -79,7 +90,7 @@ class Connections(Generic[C]):
         return iter([*self._states])
 
     def full(self) -> bool:
-        """Return whether a new connection has to wait."""
+        """Return whether a connection limit is reached, so that a new connection cannot be accepted yet."""
         return len(self._states) >= self._limits.connections or len(self._waiting) >= self._limits.waiting
 
     def phase(self, connection: C) -> Phase | None:
@@ -93,13 +104,13 @@ class Connections(Generic[C]):
         self._states[connection] = self._waiting[connection] = state
 
     def remove(self, connection: C) -> None:
-        """Forget a connection and its bytes."""
+        """Stop tracking a connection, and release its buffered bytes."""
         if state := self._states.pop(connection, None):
             self._waiting.pop(connection, None)
             self._size -= state.size
 
     def enter(self, connection: C, phase: Phase, now: float) -> None:
-        """Start a phase, with a new deadline. An idle connection holds no bytes."""
+        """Move a connection to a new phase with a new deadline. Entering IDLE releases its buffered bytes."""
         if state := self._states.get(connection):
             state.phase, state.since, state.deadline = phase, now, now + self._limits.request_seconds
             self._waiting.pop(connection, None)
@@ -112,9 +123,9 @@ class Connections(Generic[C]):
                 self._waiting[connection] = state
 
     def send(self, connection: C, size: int, now: float) -> list[C]:
-        """Start to send a response of `size` bytes, and return the connections that must give up their memory.
+        """Start sending a response of `size` bytes, and return the connections to close in order to free memory.
 
-        A response counts as at most an eighth of the limit, so that the server can send one of any size.
+        A response is counted as at most one eighth of `buffered_bytes`, so that responses of any size can be sent.
         """
         self.enter(connection, Phase.SENDING, now)
         if state := self._states.get(connection):
@@ -122,7 +133,10 @@ class Connections(Generic[C]):
         return self.charge(connection, min(size, self._limits.buffered_bytes // 8))
 
     def charge(self, connection: C, size: int) -> list[C]:
-        """Count `size` more bytes. If that exceeds the limit, return the connections that hold the most."""
+        """Add `size` to the buffered bytes of a connection, and return the connections to close.
+
+        While the total exceeds the limit, the connection with the most buffered bytes is evicted.
+        """
         if state := self._states.get(connection):
             state.size += size
             self._size += size
@@ -133,21 +147,22 @@ class Connections(Generic[C]):
         return evicted
 
     def release(self, connection: C, size: int) -> None:
-        """Count up to `size` bytes less."""
+        """Subtract `size` from the buffered bytes of a connection, without going below zero."""
         if state := self._states.get(connection):
             self.charge(connection, -min(size, state.size))
 
     def should_pause(self, connection: C) -> bool:
-        """Return whether to stop reading a large body for now, so that a larger one can finish within the limit."""
+        """Return whether to pause reading a large body, so that a larger request can finish within the memory limit."""
         state, limit = self._states.get(connection), self._limits.buffered_bytes
         if state is None or self._size <= limit // 2 or state.size <= limit // 128:
             return False
         return any(other.size > state.size for other in self._states.values())
 
     def make_room(self, now: float) -> list[C]:
-        """Return the connection that gives way to a new one, if the server is full and there is one.
+        """If the server is full, return a connection to close so that a new connection can be accepted.
 
-        It is the oldest of the peer with the most connections that are neither active nor idle.
+        The peer with the most waiting connections loses its oldest waiting connection. The list is empty if there is
+        no waiting connection, or if the chosen connection is still within its grace period.
         """
         waiting, grace = self._waiting, self._limits.grace_seconds
         if not self.full() or not waiting:
@@ -168,7 +183,10 @@ class Connections(Generic[C]):
         return expired
 
     def may_keep_alive(self) -> bool:
-        """Return whether one more connection may stay open after its response. At most half of the limit are idle."""
+        """Return whether another connection may stay open after its response.
+
+        Idle connections may take up at most half of the connection limit.
+        """
         half = self._limits.connections // 2
         kept = (state.phase in (Phase.SENDING, Phase.IDLE) for state in self._states.values())
         return len(self._states) <= half or sum(kept) < half

@@ -1,7 +1,9 @@
-"""`HttpServer`: aiohttp on its own thread, within `Limits`. The base of the webhook, edge and embedded API servers.
+"""`HttpServer`: runs aiohttp on its own thread and enforces `Limits`.
 
-aiohttp limits single requests, but not the number of connections, their total memory, or the time for a request. So
-this module accepts the connections itself, and sees their bytes before aiohttp does.
+The webhook server, the edge server and the embedded API server are built on it.
+
+aiohttp limits the size of single requests, but not the number of connections, their total memory, or the time for a
+request. So this module accepts the connections itself, and counts the incoming bytes before it passes them to aiohttp.
 """
 
 from __future__ import annotations
@@ -34,10 +36,10 @@ from workqueue.fork import after_fork, disown_socket
 from workqueue.rate_limiters import BucketRateLimiter
 
 Handler = Callable[[web.BaseRequest, bytes], Awaitable[web.StreamResponse]]
-"""Answers a request, given its body. It may be cancelled until it calls `activate`."""
+"""A function that answers a request, given its body. Until the handler calls `activate`, it may be cancelled."""
 
-_POLL = 0.01  # seconds between checks while the server is full or stops
-_MAX_PAUSE = 3.0  # seconds that a large body waits for memory, which stalled clients may hold
+_POLL = 0.01  # seconds between checks while the server is full or is stopping
+_MAX_PAUSE = 3.0  # seconds that reading a large body may pause for memory; limited, as stalled clients may hold it
 _ACCEPT_BATCH = 64
 _BUFFER = 16 << 10  # bytes; one TLS record
 _LINE_COST = 300  # bytes of memory for a parsed header or chunk, apart from its text
@@ -46,18 +48,24 @@ _ERROR_COPIES = 16  # after a malformed chunk, aiohttp queues errors that quote 
 _MALFORMED = (HttpProcessingError, web.RequestPayloadError)
 
 _log = logging.getLogger(__name__)
-# aiohttp logs a traceback for each malformed request, and quotes the request in it.
+# Drop aiohttp's log records about malformed requests. Each one contains a traceback and quotes the request.
 _log.addFilter(lambda record: not (record.exc_info and isinstance(record.exc_info[1], _MALFORMED)))
 _current: ContextVar[_Connection] = ContextVar("connection")
 
 
 def activate() -> None:
-    """Declare that work on the current request begins. It then has no deadline, and does not give way to others."""
+    """Mark the current request as being handled.
+
+    From then on, the request has no deadline, and its connection is not evicted to make room for new connections.
+    """
     _current.get().activate()
 
 
 async def messages(websocket: web.WebSocketResponse) -> AsyncIterator[WSMessage]:
-    """Yield the messages of the current request's WebSocket. Each counts as buffered until it has been handled."""
+    """Yield the messages of the current request's WebSocket.
+
+    Each message counts towards the connection's buffered bytes until the caller has handled it.
+    """
     connection = _current.get()
     async for message in websocket:
         yield message
@@ -75,9 +83,9 @@ class HttpServer:
     """Calls `handler` for each request, on an event loop in its own thread. It can be started once.
 
     :param name: the name of the thread
-    :param tls: returns the context for a new connection
+    :param tls: returns the TLS context for a new connection
     :param error_response: builds the response to a request that exceeds a limit, from a status and a message
-    :param on_stop: called on the event loop once the server no longer listens, to end streams
+    :param on_stop: called on the event loop after the server has stopped listening; use it to end streaming responses
     :param cancel_active: whether a handler is cancelled when its client disconnects, even after `activate`
     """
 
@@ -92,7 +100,8 @@ class HttpServer:
         on_stop: Callable[[], None] = lambda: None,
         cancel_active: bool = False,
     ) -> None:
-        if sys.platform != "win32" and (files := os.sysconf("SC_OPEN_MAX")) > 0:  # the process needs files, too
+        # Leave a quarter of the file descriptors for the rest of the process.
+        if sys.platform != "win32" and (files := os.sysconf("SC_OPEN_MAX")) > 0:
             limits = dataclasses.replace(limits, connections=min(limits.connections, files * 3 // 4))
         self._handler, self._limits, self._tls = handler, limits, tls
         self._error_response, self._on_stop, self._cancel_active = error_response, on_stop, cancel_active
@@ -104,20 +113,20 @@ class HttpServer:
         self._log_rate = BucketRateLimiter(1.0, 20)
         self.port = 0
         self.drained = True
-        """False if stopping has interrupted a request."""
+        """False if `stop` interrupted a request that was still in progress."""
 
     def start(self, host: str, port: int) -> None:
         """Listen on the address, and set `port`. Raises OSError if it is not available."""
         self._listener = listen(host, port)
         self.port = self._listener.getsockname()[1]
-        self._pending = selectors.DefaultSelector()  # tells whether a client waits, without accepting it
+        self._pending = selectors.DefaultSelector()  # detects a pending connection without accepting it
         self._pending.register(self._listener, selectors.EVENT_READ)
         self._loop = asyncio.SelectorEventLoop()
         self._thread.start()
 
     @property
     def running(self) -> bool:
-        """Whether the thread runs."""
+        """Whether the server's thread is running."""
         return self._thread.is_alive()
 
     def call_soon(self, function: Callable[[], object]) -> None:
@@ -180,10 +189,10 @@ class HttpServer:
         self._loop.call_later(self._limits.request_seconds / 10, self._expire)
 
     def _discard(self, size: int) -> None:
-        """Count the bytes of a connection that ended within a request, and collect garbage when they add up.
+        """Count the bytes of a connection that closed in the middle of a request, and collect garbage if they add up.
 
-        Parse errors and cancelled handlers hold the input in reference cycles. Python schedules collections by the
-        number of objects, not by their size, so hundreds of megabytes could pile up.
+        After a parse error or a cancelled handler, reference cycles keep the received data alive. Python schedules
+        garbage collection by the number of objects, not by their size, so hundreds of megabytes could pile up.
         """
         self._garbage += size
         if self._garbage > self._limits.buffered_bytes // 4:
@@ -191,7 +200,7 @@ class HttpServer:
             self._loop.call_soon(gc.collect)
 
     def _accept(self, server: web.Server) -> Iterator[Awaitable[None]]:
-        """Accept connections while there is room. The others stay in the listen queue."""
+        """Accept connections while the limits allow it. Further connections stay in the listen queue."""
         while self._pending.select(0):
             _abort(self._connections.make_room(monotonic()))
             if self._connections.full():
@@ -223,7 +232,7 @@ class HttpServer:
         except Exception as error:
             if isinstance(error, web.HTTPException):
                 error.force_close()  # as aiohttp does after other exceptions
-            connection.enter(Phase.SENDING)  # aiohttp answers, and the client must read that in time
+            connection.enter(Phase.SENDING)  # aiohttp sends an error response, which the client must read in time
             raise
         finally:
             connection.end_request()
@@ -234,7 +243,7 @@ class HttpServer:
             body = await _read_body(
                 request, self._limits.body_bytes, lambda: self._connections.should_pause(connection)
             )
-        except _Refused as error:
+        except _Rejected as error:
             response = self._error_response(*error.args)
             response.force_close()
             return response
@@ -243,8 +252,9 @@ class HttpServer:
 
     async def _send(self, connection: _Connection, request: web.BaseRequest, response: web.StreamResponse) -> None:
         size = response.content_length or 0
-        close = self._tls is not None and size > _BUFFER  # the buffers of TLS never shrink
-        close |= "Upgrade" in request.headers  # what follows is not HTTP
+        # Close a TLS connection after a large response, because its buffers never shrink.
+        close = self._tls is not None and size > _BUFFER
+        close |= "Upgrade" in request.headers  # after an Upgrade request, the client's further data is not HTTP
         if close or connection.pipelines or self._stop_by is not None or not self._connections.may_keep_alive():
             response.force_close()
         _abort(self._connections.send(connection, size, monotonic()))
@@ -256,21 +266,24 @@ class HttpServer:
             connection.enter(Phase.IDLE)
 
 
-class _Refused(Exception):
+class _Rejected(Exception):
     """A request exceeds a limit or is malformed. The arguments are the HTTP status and a message."""
 
 
 async def _read_body(request: web.BaseRequest, limit: int, should_pause: Callable[[], bool]) -> bytes:
-    """Return the body. Unlike `request.read`, this does not keep it in the request. Raises _Refused."""
+    """Return the request body. Raises _Rejected if the request is malformed or exceeds a limit.
+
+    Unlike `request.read`, this function does not store the body in the request object.
+    """
     if sum(len(name) + len(value) for name, value in request.raw_headers) > MAX_HEADER_BYTES:
-        raise _Refused(431, f"the request headers are larger than {MAX_HEADER_BYTES >> 10} KiB")
+        raise _Rejected(431, f"the request headers are larger than {MAX_HEADER_BYTES >> 10} KiB")
     if not request.body_exists:
         return b""
     if request.headers.get("Content-Encoding", "identity") != "identity":
-        raise _Refused(415, "the request body must not be compressed")
+        raise _Rejected(415, "the request body must not be compressed")
     too_large = f"the request body is larger than {limit / 2**20:g} MiB"
     if (request.content_length or 0) > limit:
-        raise _Refused(413, too_large)
+        raise _Rejected(413, too_large)
     if request.transport and request.headers.get("Expect", "").lower() == "100-continue":
         request.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
     with io.BytesIO() as body:  # closing frees the memory, even if a traceback keeps this frame
@@ -278,20 +291,21 @@ async def _read_body(request: web.BaseRequest, limit: int, should_pause: Callabl
             chunks, pause_until = 0, monotonic() + _MAX_PAUSE
             async for chunk, complete in request.content.iter_chunks():
                 chunks += complete
-                if chunks > 1000 + body.tell() // _LINE_COST:  # parsing them would keep the event loop busy
-                    raise _Refused(400, "the request body has too many small chunks")
+                # Parsing a large number of tiny chunks would keep the event loop busy.
+                if chunks > 1000 + body.tell() // _LINE_COST:
+                    raise _Rejected(400, "the request body has too many small chunks")
                 if body.tell() + len(chunk) > limit:
-                    raise _Refused(413, too_large)
+                    raise _Rejected(413, too_large)
                 body.write(chunk)
                 while monotonic() < pause_until and should_pause():
                     await asyncio.sleep(5 * _POLL)
         except _MALFORMED:
-            raise _Refused(400, "the request body is malformed") from None
+            raise _Rejected(400, "the request body is malformed") from None
         return body.getvalue()
 
 
 class _Tls(SSLProtocol):
-    """asyncio's TLS with a small read buffer. By default, even a silent connection takes 256 KiB."""
+    """asyncio's TLS protocol with a small read buffer. The default buffer takes 256 KiB even for an idle connection."""
 
     max_size = _BUFFER
 
@@ -304,17 +318,23 @@ class _Connection(asyncio.Protocol):
     ) -> None:
         self._connections, self._http, self._discard = connections, http, discard
         self._received = 0  # bytes of the current request or message
-        self._transport: asyncio.Transport | None = None  # below TLS
+        self._transport: asyncio.Transport | None = None  # the TCP transport underneath TLS
         self._request: asyncio.Task[Any] | None = None
         self._body: StreamReader | None = None
         self._active = self._upgrade = False
         self.pipelines = False
-        """Whether the client sends requests ahead. It is disconnected after a response, and must repeat the others."""
+        """Whether the client uses HTTP pipelining, that is, sends requests before it has received the last response.
+
+        Such a client is disconnected after one response, and must send its other requests again.
+        """
 
     async def open(
         self, client: socket.socket, peer: str, tls: ssl.SSLContext | None, log_rate: BucketRateLimiter
     ) -> None:
-        """Start to serve `client`. Does not wait for the handshake. `log_rate` limits the lines about failed ones."""
+        """Start serving `client`, without waiting for the TLS handshake.
+
+        `log_rate` limits the rate of log messages about failed handshakes.
+        """
 
         def check_handshake(handshake: asyncio.Future[None]) -> None:
             if error := handshake.exception():
@@ -322,7 +342,7 @@ class _Connection(asyncio.Protocol):
                 level = logging.INFO if isinstance(error, ssl.SSLError) else logging.DEBUG
                 if _log.isEnabledFor(level) and not log_rate.reserve(max_wait=0.0):
                     _log.log(level, "TLS handshake with %s failed: %s", peer, error)
-                error.__traceback__ = None  # a reference cycle, which would keep the buffers of TLS
+                error.__traceback__ = None  # break a reference cycle that would keep the TLS buffers alive
 
         loop = asyncio.get_running_loop()
         protocol: asyncio.BaseProtocol = self
@@ -336,7 +356,7 @@ class _Connection(asyncio.Protocol):
 
     @property
     def busy(self) -> bool:
-        """Whether closing it would interrupt a request or a response."""
+        """Whether closing the connection would interrupt a request or a response."""
         return self._request is not None or bool(self._transport and self._transport.get_write_buffer_size())
 
     def enter(self, phase: Phase) -> None:
@@ -368,7 +388,8 @@ class _Connection(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         cast(asyncio.Transport, transport).set_write_buffer_limits(4 * _BUFFER)
-        if hasattr(transport, "set_read_buffer_limits"):  # TLS, which reads ahead while aiohttp pauses
+        # A TLS transport keeps reading while aiohttp is paused, so limit how much it buffers.
+        if hasattr(transport, "set_read_buffer_limits"):
             transport.set_read_buffer_limits(_BUFFER)
         self._http.connection_made(transport)
 
@@ -380,7 +401,8 @@ class _Connection(asyncio.Protocol):
             self.pipelines = True
             return
         elif phase is Phase.SENDING and self._request is None:
-            return  # the rest of a refused request; closing at once could discard the response
+            # Ignore the rest of a rejected request. Closing the connection immediately could discard the response.
+            return
         body = self._body
         self._charge(len(data) if body else _HEADER_COPIES * len(data) + _LINE_COST * data.count(b"\r\n"))
         if self._connections.phase(self) is None:

@@ -1,18 +1,18 @@
 """Estimates the memory that JSON takes once it is decoded, which can be 40 times its length."""
 
 _CHUNK = 64 << 10
-# Bytes in 64-bit CPython. An item is a slot in a list or a dict, and possibly a number.
+# Sizes in bytes on 64-bit CPython. _ITEM covers one slot in a list or dict, plus a number that the slot may hold.
 _EMPTY_DICT, _DICT, _LIST, _STRING, _ITEM = 64, 184, 96, 56, 40
 
 
 def decoded_size(text: bytes) -> int:
-    """Return about how many bytes the Python objects for `text` take. It need not be valid JSON."""
+    """Estimate how many bytes of memory `text` takes once it is decoded. `text` does not have to be valid JSON."""
     size, quotes, escape = _character_width(text) * len(text), 0, b""
     for start in range(0, len(text), _CHUNK):
         chunk = (escape + text[start : start + _CHUNK]).replace(b"\\\\", b"").replace(b'\\"', b"")
         escape = b"\\" if chunk.endswith(b"\\") else b""
         parts = chunk.split(b'"')
-        syntax = b"".join(parts[quotes % 2 :: 2])  # what is outside of strings
+        syntax = b"".join(parts[quotes % 2 :: 2])  # the text outside of string literals
         quotes += len(parts) - 1
         empty = syntax.count(b"{}")
         size += _EMPTY_DICT * empty + _DICT * (syntax.count(b"{") - empty)
@@ -27,7 +27,10 @@ def check_decoded_size(text: bytes, limit: int) -> None:
 
 
 def _character_width(text: bytes) -> int:
-    """Return the bytes per character of the widest string. One wide character widens its whole string."""
+    """Return the bytes per character to assume for the strings in `text`, based on its widest character.
+
+    CPython stores all characters of a string at the width of the string's widest character.
+    """
     if b"\\ud" in text or b"\\uD" in text or any(lead in text for lead in range(0xF0, 0xF5)):
-        return 8  # four, and the narrower copies that the decoder starts with
+        return 8  # four bytes per character, plus the narrower copies that the decoder makes first
     return 1 if text.isascii() and b"\\u" not in text else 2

@@ -15,7 +15,7 @@ def command(channel: str) -> None:
 
     Downloads etcd, kube-apiserver, kube-controller-manager and kubectl (110 MB), unless they are already there.
 
-    To use that kubectl: export PATH="$(pysedna install-kube):$PATH"
+    To use the installed kubectl, run: export PATH="$(pysedna install-kube):$PATH"
     """
     require_linux("the real control plane")
 

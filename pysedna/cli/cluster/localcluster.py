@@ -1,4 +1,4 @@
-"""`pysedna localcluster`: runs the embedded test cluster until it is interrupted, or for the time of one program."""
+"""`pysedna localcluster`: runs the embedded test cluster until it is interrupted, or until a given program exits."""
 
 import os
 import shlex
@@ -21,7 +21,7 @@ from pysedna.cli.common import (
     stop_signal,
 )
 
-_ALL = "*"  # the value of --processes without names
+_ALL = "*"  # the value of --processes when the option is given without node names
 
 
 @click.command("localcluster", short_help="Run a small Kubernetes cluster in this process.")
@@ -73,10 +73,12 @@ def command(
 ) -> None:
     """Run a small Kubernetes cluster in this process until Ctrl-C, or until PROGRAM exits.
 
-    PROGRAM finds the cluster in the variable KUBECONFIG: pysedna localcluster -- go test ./...
+    PROGRAM runs with the environment variable KUBECONFIG pointing to the cluster. For example:
+    pysedna localcluster -- go test ./...
 
     The cluster has an API server, garbage collection, Deployments, Jobs and nodes. Use it only for tests and
-    experiments: the embedded control plane has no authentication. --host, --port and --state apply only to that one.
+    experiments, because the embedded control plane has no authentication. --host, --port and --state apply only to the
+    embedded control plane.
     """
     if processes is not None:
         require_linux("--processes")
@@ -88,8 +90,9 @@ def command(
         raise click.UsageError("--image, --directory and --allow-root need --processes")
     status = 0
     if program:
-        signal.signal(signal.SIGCHLD, lambda *_: None)  # without a handler, macOS may discard it even while blocked
-        # Blocked before other threads start, because the signal could be delivered to any of them.
+        # Install a no-op handler. Without a handler, macOS may discard SIGCHLD even while the signal is blocked.
+        signal.signal(signal.SIGCHLD, lambda *_: None)
+        # Block SIGCHLD before other threads start. Otherwise the signal could be delivered to any of those threads.
         signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGCHLD])
     try:
         try:
@@ -122,8 +125,11 @@ def command(
 
 
 def _run(program: tuple[str, ...], kubeconfig: Path) -> int:
-    """Run a program on the cluster and return its exit status. It gets SIGTERM when this process should end."""
-    # The second variable tells envtest not to start a control plane.
+    """Run a program against the cluster and return its exit status.
+
+    If this process receives SIGTERM or SIGHUP, it sends SIGTERM to the program.
+    """
+    # USE_EXISTING_CLUSTER tells controller-runtime's envtest not to start its own control plane.
     environment = {**os.environ, "KUBECONFIG": str(kubeconfig.absolute()), "USE_EXISTING_CLUSTER": "true"}
     try:
         process = os.posix_spawnp(program[0], program, environment, setsigmask=[])
@@ -133,7 +139,7 @@ def _run(program: tuple[str, ...], kubeconfig: Path) -> int:
     while not ended:
         if signal.sigwait([*STOP_SIGNALS, signal.SIGCHLD]) in (signal.SIGTERM, signal.SIGHUP):
             os.kill(process, signal.SIGTERM)
-        ended, code = os.waitpid(process, os.WNOHANG)  # SIGCHLD may be about a pod
+        ended, code = os.waitpid(process, os.WNOHANG)  # do not block: the SIGCHLD may have come from a pod's process
     status = os.waitstatus_to_exitcode(code)
     return status if status >= 0 else 128 - status
 

@@ -1,4 +1,4 @@
-"""`pysedna simulate`: shows whether leaders overlap, with given durations and faults."""
+"""`pysedna simulate`: simulates a leader election with given durations and faults, and shows if leaders overlap."""
 
 from __future__ import annotations
 
@@ -24,7 +24,10 @@ _FILE = click.Path(dir_okay=False, path_type=Path)
 
 
 def _presets(lease: int = 15) -> dict[str, dict[str, Any]]:
-    """Return the options of each preset. Its fault outlasts the lease, so that another candidate takes over."""
+    """Return the options of each preset.
+
+    The fault in each preset lasts longer than the lease duration, so that another candidate takes over.
+    """
     longer = 2 * max(0, lease - 15)
     partition = {"cut": [("c1", 6)], "heal": [("c1", 32 + longer)]}
     return {
@@ -88,8 +91,9 @@ def command(
     drift   the same with --rate c2=2: c2 takes over too early
     pause   --pause c1@7-40: c1 is suspended and cannot stop
 
-    Options replace those of the preset, whose fault lasts longer with a longer lease. The default is safe, unless there
-    are options for faults. Times are whole seconds. The exit code is 3 if two leaders overlapped.
+    Options that you pass override the values of the preset. If you increase --lease, the preset's fault lasts longer
+    too. The default preset is "safe", unless you pass --cut, --heal, --pause or --rate. Times are whole seconds. The
+    exit code is 3 if two leaders overlapped.
     """
     import tempfile
     import webbrowser

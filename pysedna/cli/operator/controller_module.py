@@ -1,7 +1,7 @@
 """The argument CONTROLLER of `pysedna run`, `manifests` and `crds`: a Python file or the name of a module.
 
-`ModuleLocation` says where the code is and runs none of it, so `--reload` can use it while the code is broken.
-`ControllerModule` imports it.
+`ModuleLocation` describes where the code is without running it, so `--reload` can use it even while the code is
+broken. `ControllerModule` imports the code.
 """
 
 import importlib.util
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class ModuleLocation:
-    """Where the controllers are defined."""
+    """The file or module in which the controllers are defined."""
 
     argument: str
     """The path of a file, or the name of a module."""
@@ -39,14 +39,15 @@ class ModuleLocation:
 
     @property
     def file(self) -> Path | None:
-        """The path, or None for a module."""
+        """The path of the file, or None if the argument is a module name."""
         return Path(self.argument) if self.argument.endswith(".py") else None
 
     @property
     def default_name(self) -> str:
-        """The name of the manager: "shared-secrets" for shared_secrets.py, and for shared_secrets.main.
+        """The default name of the manager, such as "shared-secrets" for shared_secrets.py or shared_secrets.main.
 
-        Projects must not share a Lease, so a controller.py or main.py takes the name of its directory.
+        The name is also used for the Lease, which different projects must not share. So for the common file names
+        controller.py and main.py, the name of the directory is used instead.
         """
         if self.file is None:
             name = re.sub(r"^src\.|\.(controller|main|__main__)$", "", self.argument)
@@ -56,15 +57,18 @@ class ModuleLocation:
         return "-".join(re.findall(r"[a-z0-9]+", name.lower())) or "controller"
 
     def locate(self) -> list[Path]:
-        """Make the code importable. Return the directories of its top-level package, or its file if it has none.
+        """Make the code importable, and return where it is on disk.
 
-        :raises Failure: the top-level package is missing, or another module has its name
+        The result contains the directories of the top-level package, or a single file if the code is not in a package.
+
+        :raises Failure: the top-level package is missing, or an installed module has the same name
         """
         if self.file is not None:
             _add_to_path(self.file.absolute().parent)  # as for `python FILE`
             return [self.file.absolute()]
         top, here = self.argument.partition(".")[0], self.directory.absolute()
-        # Only a directory that has the module is added, so that other files there do not hide installed modules.
+        # Add a directory to sys.path only if it contains the module. Otherwise unrelated files in the directory could
+        # shadow installed modules.
         local = [path for root in (here, here / "src") for path in (root / f"{top}.py", root / top) if path.exists()]
         for path in reversed(local):
             _add_to_path(path.parent)
@@ -93,10 +97,10 @@ def file_or_module(context: click.Context, argument: click.Parameter, value: str
 
 
 class ControllerModule:
-    """The module of a `ModuleLocation`, imported by the constructor.
+    """The Python module that a `ModuleLocation` refers to. The constructor imports the module.
 
-    If its code raises an exception, the traceback is printed as Python does, without the frames of pysedna, and the
-    process exits.
+    If the module's code raises an exception, the process prints the usual traceback, without the frames of pysedna,
+    and exits.
     """
 
     def __init__(self, source: ModuleLocation) -> None:

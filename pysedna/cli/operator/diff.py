@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from pysedna.controller.diff.runner import Target
 
 _ERROR = 2
-_SLOW_SECONDS = 1.0  # until the progress bar appears
-_NAMED = 5  # objects of a group
+_SLOW_SECONDS = 1.0  # the progress bar appears after this time
+_NAMED = 5  # how many further objects with the same changes are listed by name
 _COLORS = {
     "create": "green",
     "change": "yellow",
@@ -34,7 +34,7 @@ _COLORS = {
     "refused": "red",
     "held": "cyan",
 }
-_COUNTS = {  # for one object, and for several
+_COUNTS = {  # the singular and plural wording of each count in the summary
     "change": ("would change", "change"),
     "delete_data": ("deletes data", "delete data"),
     "stop_pods": ("stops pods", "stop pods"),
@@ -76,20 +76,21 @@ class DiffOptions:
 def command(**values: Any) -> None:
     """Reconcile each object with the code in CONTROLLER, and show what would change. Nothing is stored.
 
-    CONTROLLER is a file or a module, as for `pysedna run`. The running operator can stay on. You need its permissions,
-    because the API server checks each write as a dry run.
+    CONTROLLER is a file or a module, as for `pysedna run`. You do not have to stop the deployed operator. You need the
+    same permissions as the operator, because each write is sent to the API server as a dry run.
 
-    Your functions really run. Their writes through pysedna's clients become dry runs, and exec, proxies and raw writes
-    are refused. So are lifespans, other connections and subprocesses; the object is then reported as not previewed.
-    Finalizers, tasks, runnables and the webhooks of CONTROLLER do not run. Logs and prints are discarded.
+    Your functions are really executed. Writes through pysedna's clients become dry runs. Exec, proxies and raw writes
+    are blocked, as are lifespans, other network connections and subprocesses. If something is blocked, the object is
+    reported as not previewed. Finalizers, tasks, runnables and the webhooks of CONTROLLER do not run. Log messages and
+    printed output are discarded.
 
-    This guard does not cover files, processes that multiprocessing spawns, libraries that connect from C, such as
-    psycopg, grpcio and uvloop, or a program that finds the cluster without $KUBECONFIG. Skip those if context.dry_run
-    is true.
+    Some side effects cannot be blocked: file access, processes that multiprocessing spawns, libraries that connect
+    from C (such as psycopg, grpcio and uvloop), and programs that find the cluster without $KUBECONFIG. Your code
+    should skip these if context.dry_run is true.
 
-    The exit code is 0 without changes, 1 with changes, and 2 if a write is refused or an object was not previewed.
-    An object is also not previewed if the result may be incomplete, for example because its function returns before
-    apply_children or changes a custom object.
+    The exit code is 0 without changes, 1 with changes, and 2 if a write is rejected or an object was not previewed.
+    An object also counts as not previewed if its result may be incomplete, for example because the reconcile function
+    returns before apply_children or changes a custom object.
     """
     import msgspec
 
@@ -123,9 +124,12 @@ def command(**values: Any) -> None:
 
 @contextlib.contextmanager
 def _silenced(output: io.StringIO) -> Iterator[None]:
-    """Divert prints to `output`, and drop the logs. They may quote a Secret, and would break the JSON."""
+    """Redirect printed output to `output`, and disable logging.
+
+    Printed output and logs could reveal the content of a Secret, and would corrupt the command's JSON output.
+    """
     logging.disable()
-    stdout = os.dup(1)  # subprocesses and libraries in C write to the descriptor
+    stdout = os.dup(1)  # also redirect file descriptor 1, because subprocesses and C libraries write to it directly
     with open(os.devnull, "wb") as null:
         os.dup2(null.fileno(), 1)
     try:
@@ -145,9 +149,10 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
 
     restrict_process(dry_run, allow_side_effects=options.allow_side_effects, kubeconfig=options.kubeconfig)
     with connect(options.kubeconfig, options.context) as client:
-        client.raw("GET", "/version")  # shows the guard the route to the cluster, before the operator's code runs
+        # Send one request before the operator's code runs, so the guard learns which connections go to the cluster.
+        client.raw("GET", "/version")
         module, name = ControllerModule(options.controller), options.name or options.controller.default_name
-        # A misspelled namespace would only be reported as empty. NotFoundError says more, so let it through.
+        # Check that each namespace exists. A NotFoundError is more helpful than reporting a misspelled name as empty.
         for namespace in options.namespaces:
             with contextlib.suppress(ForbiddenError):  # an operator rarely has the permission to read namespaces
                 client.resource("v1", "Namespace").get(namespace)
@@ -160,7 +165,8 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
             targets = _select(targets, options.objects)
             try:
                 previews = [runner.preview(target) for target in _with_progress(targets, terminal)]
-            except ControllerError as error:  # a function hangs. If it is async, leaving the block would wait for it
+            except ControllerError as error:
+                # A function hangs. If it is async, leaving the `with` block would wait for it, so exit immediately.
                 click.echo(f"error: {error}", terminal)
                 os._exit(_ERROR)
             others = runner.other_names(targets) if any(each.changes or each.error for each in previews) else []
@@ -173,7 +179,10 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
 
 
 def _without_objects(targets: Sequence["Target"], options: DiffOptions) -> list["Preview"]:
-    """Return an error for each place without objects. A wrong context or namespace must not look like "no changes"."""
+    """Return an error for each selected namespace, or for the cluster, if it has no objects to reconcile.
+
+    Otherwise a wrong context or namespace would be reported as "no changes".
+    """
     from pysedna.controller.diff.report import Preview
 
     if not targets and not options.namespaces:
@@ -222,7 +231,8 @@ def render(previews: Sequence["Preview"], warnings: Sequence[str], summary: "Sum
     parts = [f"{counts[name]} {words[counts[name] != 1]}" for name, words in _COUNTS.items() if counts[name]]
     parts = ["no changes", *parts] if summary.exit_code == 0 else parts
     yield click.style(f"{summary.objects} object{'s' * (summary.objects != 1)}: {', '.join(parts)}", bold=True)
-    for name in summary.objects_losing_data:  # all of them, and last, because the top may have scrolled away
+    # List every object that would lose data at the very end, because earlier output may have scrolled off the screen.
+    for name in summary.objects_losing_data:
         yield click.style(f"  {name} would lose data", fg="red", bold=True)
 
 
@@ -246,7 +256,7 @@ def _change_lines(change: "Change") -> Iterator[str]:
 
 def _field_lines(field: "FieldChange") -> list[str]:
     old, new = _lines(field.old), _lines(field.new)
-    if old == new or not (old and new):  # hidden values look the same
+    if old == new or not (old and new):  # old and new can be equal here, because different redacted values look alike
         return [*(f"- {line}" for line in old), *(f"+ {line}" for line in new)]
     lines = [*difflib.unified_diff(old, new, n=2, lineterm="")][3:]  # without the headers
     return ["  ..." if line.startswith("@@") else f"{line[0]} {line[1:]}" for line in lines]

@@ -21,14 +21,17 @@ _REQUEST_SECONDS = 1.0  # a hint must not delay the shutdown
 
 
 def crd_line(manager: Manager, kind: GroupVersionKind) -> str:
-    """Return the line that gives a module the CRD of a kind. `crd` needs a class."""
+    """Return the line of code that a module needs in order to define the CRD of a kind.
+
+    `crd` needs a class. If the manager has no class for the kind, the line loads a YAML file instead.
+    """
     if kind in map(kind_of, _classes(manager)):
         return f"CRD = crd({kind.kind})"
     return 'from informers import yaml; CRD = yaml.load(open("crd.yaml", "rb").read())'
 
 
 def field_hints(manager: Manager, crds: Sequence[Json]) -> list[str]:
-    """Describe the fields of the manager's classes that their definitions among `crds` lack."""
+    """Return a hint for each field of the manager's classes that is missing from the class's CRD in `crds`."""
     return [
         hint
         for cls in _classes(manager)
@@ -41,17 +44,18 @@ def field_hints(manager: Manager, crds: Sequence[Json]) -> list[str]:
 
 
 class ClusterHints:
-    """A runnable that logs what the cluster lacks for the controllers of `manager`, whose file defines `crds`.
+    """A runnable that logs a hint if the cluster lacks a CRD, or a field of a CRD, that the controllers need.
 
-    It waits for the answers that the caches get, so it also works if the server is unreachable at first. It reads a
-    CRD only to check a class that `crds` do not define, and does without if that is forbidden.
+    `crds` are the CRDs that the controller module defines. The runnable watches the state of the manager's caches, so
+    it also works if the API server is unreachable at first. It reads a CRD from the cluster only to check a class whose
+    CRD is not in `crds`, and skips that check if reading the CRD is forbidden.
     """
 
     def __init__(self, manager: Manager, crds: Sequence[Json]) -> None:
         self._manager, self._crds = manager, crds
 
     def run(self, stop: threading.Event) -> None:
-        """Log the hints for each kind once. Return when all kinds are served."""
+        """Log the hints for each kind once. Return when the API server serves all kinds."""
         caches = [cache for controller in self._manager.controllers() for cache in controller.caches]
         waiting = {cache.kind: cache for cache in caches if is_custom(cache.kind) and not cache.options.optional}
         missing: set[GroupVersionKind] = set()
@@ -87,7 +91,7 @@ class ClusterHints:
 
 
 def add_hints(manager: Manager, crds: Sequence[Json]) -> None:
-    """Log the hints that follow from `crds` now, and those that need the cluster when the manager runs."""
+    """Log the hints that can be derived from `crds` now. Add a runnable for the hints that need the cluster."""
     for hint in field_hints(manager, crds):
         _log.warning("%s", hint)
     manager.add(ClusterHints(manager, crds), needs_leadership=False, needs_caches=False)

@@ -1,4 +1,7 @@
-"""Finds the fields of a class that a hand-written schema lacks. They would always be read as their defaults. Pure."""
+"""Finds the fields of a class that are missing from a hand-written CRD schema. Does no I/O.
+
+The API server drops such fields, so the operator would always read their default values.
+"""
 
 from __future__ import annotations
 
@@ -13,12 +16,16 @@ import msgspec
 from informers import Json
 
 _IN_EVERY_KIND = ("apiVersion", "api_version", "kind", "metadata")
-# Not checked: a CRD may omit the fields of our `Status`, and the other models may be newer than the CRD.
+# Fields that these packages define are not checked. A CRD may omit the fields of pysedna's `Status`, and the models of
+# lightkube and the Kubernetes client may be newer than the CRD.
 _LIBRARIES = ("pysedna.controller.", "lightkube.", "kubernetes.")
 
 
 def mismatches(cls: type, schema: Json) -> list[str]:
-    """Describe each field of `cls` that `schema`, the openAPIV3Schema of its kind, lacks, and how to fix it."""
+    """Return a message for each field of `cls` that is missing from `schema`, with advice on how to fix it.
+
+    `schema` is the openAPIV3Schema of the class's kind.
+    """
     return list(_compare(cls, schema, ""))
 
 
@@ -32,7 +39,7 @@ def _compare(hint: Any, schema: Json, path: str) -> Iterator[str]:
     elif isinstance(origin, type) and issubclass(origin, Collection):
         if arguments and "items" in schema:
             yield from _compare(arguments[0], schema["items"], f"{path}[]")
-    else:  # of a union, the member that fits best counts
+    else:  # for a union, report only the member with the fewest mismatches
         members = [each for each in (arguments[:1] if origin is Annotated else arguments) if each is not type(None)]
         yield from min((list(_compare(member, schema, path)) for member in members), key=len, default=[])
 
@@ -56,7 +63,7 @@ def _compare_fields(cls: type, schema: Json, path: str) -> Iterator[str]:
 
 def _fields(cls: type) -> list[tuple[str, str, Any]]:
     """Return the name of each field in Python and in JSON, and its type."""
-    with suppress(NameError):  # decoding reports an annotation that cannot be resolved
+    with suppress(NameError):  # an annotation that cannot be resolved is reported later, when an object is decoded
         if issubclass(cls, msgspec.Struct):
             return [(field.name, field.encode_name, field.type) for field in msgspec.structs.fields(cls)]
         if dataclasses.is_dataclass(cls):

@@ -40,7 +40,8 @@ def command(name: str) -> None:
         target = directory / place.replace("PACKAGE", package)
         target.mkdir(parents=True)
         for file in names:
-            text = (TEMPLATE / file.lstrip(".")).read_text()  # hidden files get lost in copies and builds
+            # The template stores dotfiles without the dot, because copies and builds tend to lose hidden files.
+            text = (TEMPLATE / file.lstrip(".")).read_text()
             (target / file).write_text(text.replace("PROJECT", name).replace("PACKAGE", package))
     (directory / "src" / package / "__init__.py").touch()
     source = ModuleLocation(f"{package}.controller", directory)
@@ -52,7 +53,7 @@ def command(name: str) -> None:
 
 
 def _package_name(name: str) -> str:
-    """Return an importable name for the package of a project, which may be called "operator" or "import"."""
+    """Return an importable package name for a project, even if the project is called "operator" or "import"."""
     package = name.replace("-", "_")
     taken = keyword.iskeyword(package) or package in sys.stdlib_module_names or importlib.util.find_spec(package)
     return f"{package}_controller" if taken else package

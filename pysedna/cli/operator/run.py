@@ -95,11 +95,11 @@ def command(**values: Any) -> None:
     CONTROLLER is a file such as controller.py, or a module such as my_operator.main. A module is looked up in the
     current directory, in src, and among the installed packages.
 
-    It must have a function `setup(manager)`, which adds its controllers to the manager. Its own CRDs are in
-    variables that hold a CRD or a list of only CRDs, such as `CRD = crd(BackupPlan)`. If a reconciler owns CRDs as
-    children, only the variable `CRD` and the CRDs of reconciled kinds count.
+    CONTROLLER must have a function `setup(manager)`, which adds the controllers to the manager. The CRDs of CONTROLLER
+    are taken from its variables that hold a CRD or a list of only CRDs, such as `CRD = crd(BackupPlan)`. If a
+    reconciler owns CRDs as children, only the variable `CRD` and the CRDs of reconciled kinds are used.
 
-    Processes with different values of --namespace use different Leases, and so work at the same time.
+    Processes with different values of --namespace use different Leases, so they can be active at the same time.
 
     --local and --reload are for development, and change the default to --no-leader-elect.
     """
@@ -119,7 +119,7 @@ def command(**values: Any) -> None:
     locations = options.controller.locate()
     _set_up_logging(options)
     if options.reload:
-        _start_fork_server()  # it works while the embedded cluster starts
+        _start_fork_server()  # start it early, so that it imports pysedna while the embedded cluster starts
     with ExitStack() as stack:
         if options.local:
             kubeconfig = stack.enter_context(_local_cluster(options.control_plane))
@@ -158,8 +158,9 @@ def _run(options: RunOptions) -> None:
     controllers = ControllerModule(options.controller)
 
     def setup(manager: "Manager") -> None:
-        # `setup` may send requests for its kinds. But only after it do we know the CRDs in other variables, and
-        # whether a CRD with several versions needs the conversion webhook.
+        # The module's `setup` may send requests for its own kinds, so install the single-version CRDs in the variable
+        # `CRD` before calling it. The other CRDs must wait. Only after `setup` do we know which CRDs in other variables
+        # belong to the module, and whether a CRD with several versions needs the conversion webhook.
         named = crds_in(controllers.variables.get("CRD")) if options.install_crds else []
         early = [crd for crd in named if len(crd["spec"]["versions"]) == 1]
         _install(manager.client, early)
@@ -172,7 +173,8 @@ def _run(options: RunOptions) -> None:
             _install(manager.client, [crd for crd in crds if crd not in (*early, *converted)])
         if options.webhooks:
             _serve_webhooks(manager, converted, options, servers)
-        if options.local:  # only now, so that the first write finds its CRD and is checked by the webhooks
+        # Announce the cluster only now, so that the user's first write finds its CRD and is checked by the webhooks.
+        if options.local:
             export = f"export KUBECONFIG={options.kubeconfig}"
             click.echo(f"to use the {options.control_plane} cluster in another terminal: {export}")
 
@@ -202,7 +204,10 @@ def _check_conversions(manager: "Manager", crds: Sequence[dict[str, Any]], optio
 def _serve_webhooks(
     manager: "Manager", crds: Sequence[dict[str, Any]], options: RunOptions, servers: ExitStack
 ) -> None:
-    """Serve the webhooks of the manager until `servers` is closed. With --local, install `crds` to call them."""
+    """Serve the webhooks of the manager until `servers` is closed.
+
+    With --local, also install `crds`, configured to call the conversion webhook.
+    """
     from pysedna.controller.webhooks.conversion import CONVERSION_PATH
 
     conversion = [CONVERSION_PATH] if manager.conversions() else []
@@ -210,7 +215,8 @@ def _serve_webhooks(
     if options.local and (paths or options.reload):  # the previous version of the file may have had webhooks
         from pysedna.testing import local_webhooks
 
-        with control_plane_errors():  # `keep`, so that no write passes unchecked during a reload
+        # `keep=True` leaves the webhooks registered during a reload, so that no write is admitted unchecked.
+        with control_plane_errors():
             servers.enter_context(local_webhooks(manager, crds=crds, keep=True))
         if paths:
             _log.info("the cluster calls the webhooks %s", paths)
@@ -252,7 +258,7 @@ def _install(client: "Client", crds: Sequence[dict[str, Any]]) -> None:
 
 
 def _start_fork_server() -> None:
-    """Start the process that `_restart_on_change` forks. It imports pysedna once, so that restarts are fast."""
+    """Start the fork server that `_restart_on_change` uses. It imports pysedna only once, so that restarts are fast."""
     from multiprocessing import forkserver
 
     forkserver.set_forkserver_preload(["pysedna.cli.operator.run", "pysedna.controller"])
@@ -269,7 +275,7 @@ def _restart_on_change(options: RunOptions, locations: Sequence[Path]) -> None:
         from watchfiles import Change, DefaultFilter, watch
     from pysedna.controller.manager.signals import on_signals
 
-    logging.getLogger("watchfiles").setLevel(logging.WARNING)  # it counts the changes that are reported below
+    logging.getLogger("watchfiles").setLevel(logging.WARNING)  # watchfiles logs a count of the changes we print below
     packages = [location.resolve() for location in locations if location.is_dir()]
     directories = packages or [locations[0].parent.resolve()]
     is_relevant = DefaultFilter()
@@ -278,7 +284,8 @@ def _restart_on_change(options: RunOptions, locations: Sequence[Path]) -> None:
         return min((os.path.relpath(path, directory) for directory in directories), key=len)
 
     def needs_restart(change: Change, path: str) -> bool:
-        # Outside a package, other files may be logs. The filter gets a relative path, since a package may be in .venv.
+        # Outside a package, only Python files cause a restart, because other files in the directory may be logs.
+        # Give the filter a relative path. Otherwise it would ignore a package that is installed in .venv.
         return (bool(packages) or path.endswith(".py")) and is_relevant(change, relative(path))
 
     stop = threading.Event()
@@ -296,7 +303,7 @@ def _restart_on_change(options: RunOptions, locations: Sequence[Path]) -> None:
 
 def _run_forked(options: RunOptions) -> None:
     if sys.stdin is not None:
-        sys.stdin = os.fdopen(0, closefd=False)  # multiprocessing has replaced it, but breakpoint() needs it
+        sys.stdin = os.fdopen(0, closefd=False)  # multiprocessing has replaced stdin, but breakpoint() needs it
     _set_up_logging(options)
     try:
         _run(options)

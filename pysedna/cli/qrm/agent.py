@@ -1,4 +1,7 @@
-"""`pysedna qrm`: runs the agent that makes the kernel follow the priorities of pods, explains the order, or a demo."""
+"""`pysedna qrm`: runs the node agent that makes the kernel's OOM killer respect the priorities of pods.
+
+`pysedna qrm explain` shows the order in which pods would be killed, and `pysedna qrm --demo` runs a demonstration.
+"""
 
 import socket
 from collections.abc import Callable, Mapping, Sequence
@@ -214,7 +217,7 @@ def command(
 
 
 def _reject_options_before(subcommand: str, context: click.Context) -> None:
-    """Raise UsageError for an option that would have no effect, because it belongs behind the subcommand's name."""
+    """Raise UsageError if an option is given before the name of the subcommand, where it would have no effect."""
     for option in context.command.params:
         source = context.get_parameter_source(str(option.name))
         if source in (ParameterSource.COMMANDLINE, ParameterSource.DEFAULT_MAP):
@@ -243,8 +246,8 @@ def explain(
 ) -> None:
     """Show which pods would be killed or evicted first.
 
-    Prints the kernel's order and the kubelet's order for this node as it is now. With --pods, pods that do not run here
-    count as using the memory that they request.
+    Prints the order in which the kernel would kill the pods of this node right now, and the order in which the kubelet
+    would evict them. With --pods, a pod that does not run on this machine is assumed to use its requested memory.
     """
     from informers.kinds import POD
     from qrm.cgroups import CgroupFinder

@@ -1,4 +1,4 @@
-"""The option `--ceiling`, which the agent, `explain` and the webhook share, so that they agree about every pod."""
+"""The option `--ceiling`. The agent, `explain` and the webhook share it, so they compute the same pod priorities."""
 
 from typing import TYPE_CHECKING
 

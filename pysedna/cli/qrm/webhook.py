@@ -68,7 +68,7 @@ def command(
 ) -> None:
     """Reject pods whose oom_priority is invalid or above the ceiling of their namespace.
 
-    docs/qrm/oom-priority.md describes how to install it.
+    docs/qrm/oom-priority.md describes how to install this webhook.
     """
     from pathlib import Path
 
@@ -84,7 +84,8 @@ def command(
     set_up_logging(log_level)
     with one_line_errors():
         pair = Certificate(certificate, key)
-        if print_config:  # the API server would refuse another certificate, and accept all pods
+        # Check the certificate. If the API server rejected it, the failure policy Ignore would admit all pods.
+        if print_config:
             pair.check(f"{NAME}.{namespace}.svc")
     if print_config:
         files = (Path(certificate).read_bytes(), Path(key).read_bytes())
@@ -113,7 +114,10 @@ def command(
 
 
 def _limit_fragmentation() -> None:
-    """Make glibc return large blocks when they are freed. Otherwise a series of large reviews can double the peak."""
+    """Make glibc return large blocks of memory to the operating system when they are freed.
+
+    Otherwise a series of large reviews can double the peak memory use.
+    """
     if sys.platform == "linux":
         import ctypes
 
@@ -122,12 +126,13 @@ def _limit_fragmentation() -> None:
 
 
 def handlers(rules: "Rules") -> dict[str, "Handler"]:
-    """Return the handler that admits pods by these rules, under its path."""
+    """Return a dict that maps the webhook's path to the handler that validates pods with these rules."""
     from informers.kinds import POD
     from pysedna.admission.functions import handler
     from pysedna.controller import Webhook
 
-    lock = threading.Lock()  # parsing an annotation can take megabytes, and threads do not make it faster
+    # Validate one pod at a time. Parsing an annotation can use megabytes of memory, and threads do not speed it up.
+    lock = threading.Lock()
 
     def validate(pod: dict[str, Any], request: "AdmissionRequest[dict[str, Any]]") -> None:
         with lock:

@@ -26,8 +26,8 @@ from pysedna.cli.common import (
 def command(control_plane: ControlPlaneName, step_timeout: float) -> None:
     """Run a demo of the Sedna controllers.
 
-    It checks the result of each step. You do not need a Kubernetes cluster. The exit code is 0 if all steps passed, 1
-    otherwise.
+    The demo checks the result of each step. You do not need a Kubernetes cluster. The exit code is 0 if all steps
+    passed, 1 otherwise.
     """
     require_linux("the demo")
     from informers.support import needs_extra

@@ -71,7 +71,7 @@ def edge_options(command: F) -> F:
 
 @dataclass(frozen=True, slots=True)
 class EdgeOptions:
-    """The values of the options. Raises UsageError if they do not fit together."""
+    """The values of the --edge options. Raises UsageError if the options conflict."""
 
     edge: str
     edge_pod: str | None
@@ -100,14 +100,19 @@ class EdgeOptions:
             raise click.UsageError("--edge-client-ca needs --edge-certificate and --edge-key")
         from informers.support import needs_extra
 
-        with needs_extra("edge", "--edge"):  # before the manager waits for its cluster
+        with needs_extra("edge", "--edge"):  # report a missing extra now, before the manager waits for its cluster
             import pysedna.sedna.edge.layer
         if self.edge_secret:
             with needs_extra("edge", "--edge-secret"):
                 import pysedna.sedna.edge.certificate  # noqa: F401
 
     def add_to(self, manager: Manager, namespace: str, host_paths: HostPaths) -> EdgeSink | None:
-        """Add the message layer to a manager, and return the sink for its controllers. `namespace`: of the Lease."""
+        """Add the edge message layer to a manager, and return the sink through which controllers reach edge nodes.
+
+        Returns None without --edge.
+
+        :param namespace: the namespace of the manager's Lease
+        """
         if not self.edge:
             return None
         from pysedna.sedna.edge.errors import CannotCheck
@@ -145,7 +150,7 @@ class EdgeOptions:
 
     def _tls(self) -> ssl.SSLContext | None:
         if self.edge_secret:
-            return None  # the leader loads it
+            return None  # the leader loads the certificate from the Secret later
         if not self.edge_certificate:
             _log.warning("edge nodes connect without encryption: Datasets with credentials are not sent to them")
             return None

@@ -1,6 +1,6 @@
 """`pysedna manager`: runs the Sedna Global Manager.
 
-It runs the controllers that `pysedna.cli.sedna.plugins` finds, so other distributions can add their own.
+The command runs the controllers that `pysedna.cli.sedna.plugins` finds, so other packages can add controllers.
 """
 
 import logging
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from pysedna.sedna.edge import HostPaths
 
 _log = logging.getLogger(__name__)
-_HINT_SECONDS = 2.0  # for which the start may wait to find out whether a CRD is installed
+_HINT_SECONDS = 2.0  # how long startup may wait to find out whether a CRD is installed
 
 
 def _url(context: click.Context, option: click.Parameter, value: str | None) -> str | None:
@@ -118,7 +118,7 @@ def command(
         "storage_initializer_image": storage_initializer_image or None,
         "hub_image": hub_image or None,
     }
-    if edge_layer.edge_account:  # a worker with this account could pose as its node
+    if edge_layer.edge_account:  # a worker that runs as this service account could impersonate its node
         reserved_accounts += (edge_layer.edge_account,)
     job_options = JobOptions(
         workers=workers,
@@ -140,7 +140,7 @@ def command(
 
 
 def _warn_without_crds(manager: "Manager") -> None:
-    """Log how to install the kinds of the controllers if one is missing. The manager itself waits until they exist."""
+    """Log how to install the CRDs if the kind of a controller is missing. The manager waits until the CRDs exist."""
     from informers import InformersError, KindNotFoundError
 
     for controller in manager.controllers():

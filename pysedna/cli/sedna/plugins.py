@@ -32,12 +32,12 @@ def load_controllers(names: str) -> list[Setup]:
     Raises UsageError for an unknown name, and Failure if a controller cannot be loaded.
     """
     installed = _entry_points()
-    wanted = list(installed) if names == "all" else [name.strip() for name in names.split(",") if name.strip()]
-    unknown = [name for name in wanted if name not in installed]
-    if unknown or not wanted:
+    selected = list(installed) if names == "all" else [name.strip() for name in names.split(",") if name.strip()]
+    unknown = [name for name in selected if name not in installed]
+    if unknown or not selected:
         choice = ", ".join(installed) or "none"
         raise click.UsageError(f"--controllers: {', '.join(unknown) or repr(names)} is unknown; installed: {choice}")
-    return [_load(installed[name]) for name in dict.fromkeys(wanted)]
+    return [_load(installed[name]) for name in dict.fromkeys(selected)]
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,8 +45,8 @@ class Installed:
     """What the installed controllers declare.
 
     :param job_kinds: the kinds that they pass to `add_job_controller`
-    :param plugin_crds: the CRDs in the variables of the modules that their entry points name
-    :param failures: why controllers cannot be loaded, by the name of their distribution
+    :param plugin_crds: the CRDs in the module-level variables of the modules that the entry points refer to
+    :param failures: the error messages of controllers that cannot be loaded, keyed by distribution name
     """
 
     job_kinds: Sequence["JobKind[Any]"]
@@ -54,7 +54,7 @@ class Installed:
     failures: Mapping[str, str]
 
     def crds(self) -> list["Json"]:
-        """Return the CRDs of Sedna and of the plug-ins, and warn of each kind of job that has none.
+        """Return the CRDs of Sedna and of the plug-ins, and print a warning for each job kind that has no CRD.
 
         Raises Failure if a controller cannot be loaded, because the result would be incomplete.
         """
@@ -93,7 +93,10 @@ def inspect_controllers() -> Installed:
 
 
 def _in_category(crd: "Json") -> "Json":
-    """Add the category by which `pysedna status` finds a kind of job on machines that do not have its plug-in."""
+    """Return the CRD with the category `sedna` added.
+
+    `pysedna status` uses the category to find a job kind even on a machine where its plug-in is not installed.
+    """
     from pysedna.sedna.api.common import CATEGORY
 
     names = crd["spec"]["names"]

@@ -39,10 +39,10 @@ def command(
 ) -> None:
     """Say why jobs do not run, and what to do.
 
-    It reads the cluster directly, so you need only a kubeconfig and the permission to read jobs and pods. The exit code
-    is 0 if nothing is wrong, 1 otherwise.
+    The command reads the cluster directly, so you need only a kubeconfig and the permission to read jobs and pods. The
+    exit code is 0 if nothing is wrong, 1 otherwise.
 
-    It checks Sedna's kinds of jobs, those of the installed plug-ins, and the other kinds in the category `sedna`.
+    The command checks Sedna's job kinds, the job kinds of installed plug-ins, and other kinds in the category `sedna`.
     """
     installed = inspect_controllers()
     with one_line_errors(), connect(kubeconfig, context) as client:
@@ -56,7 +56,7 @@ def command(
 def _check(
     client: "Client", installed: Installed, namespaces: Sequence[str], lease_namespace: str | None, as_json: bool
 ) -> tuple[list["Finding"], str]:
-    """What is wrong, and what to print."""
+    """Read the cluster, and return the findings and the text to print."""
     from informers import ForbiddenError
     from pysedna.sedna.status.cluster_view import read_cluster, server_time
     from pysedna.sedna.status.diagnose import diagnose
@@ -76,7 +76,10 @@ def _check(
 
 
 def _broken_plugins(installed: Installed) -> Iterator["Finding"]:
-    """A plug-in that cannot be loaded is a finding and not an error, because the other jobs can still be checked."""
+    """Yield a finding for each plug-in that cannot be loaded.
+
+    A broken plug-in does not abort the command, because the other jobs can still be checked.
+    """
     from pysedna.sedna.status.observe import clean
     from pysedna.sedna.status.snapshot import Finding
 
@@ -89,7 +92,7 @@ def _broken_plugins(installed: Installed) -> Iterator["Finding"]:
 def _watch(
     client: "Client", installed: Installed, namespaces: Sequence[str], lease_namespace: str | None, as_json: bool
 ) -> NoReturn:
-    """Print what is wrong whenever that has changed. A cluster that cannot be read is reported, and read again."""
+    """Print the findings whenever they change. If the cluster cannot be read, print the error and try again later."""
     from informers import InformersError
 
     last: object = None

@@ -1,4 +1,4 @@
-"""`pysedna tunnel`: connects the local controller in its pod to the manager."""
+"""`pysedna tunnel`: connects Sedna's local controller, which runs in the same pod, to the manager."""
 
 from pathlib import Path
 
@@ -18,7 +18,8 @@ _FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 def command(manager: str, certificate: Path, token: Path, port: int, log_level: str) -> None:
     """Add TLS and the node's token to the connections of Sedna's local controller, until SIGTERM or Ctrl-C.
 
-    Every client of the port can act as the node. Run both in a pod that does not use the host network.
+    Any client that can reach --port can act as the node. So run the tunnel and the local controller in the same pod,
+    and do not let that pod use the host network.
     """
     import asyncio
     import contextlib

@@ -18,11 +18,13 @@ if TYPE_CHECKING:
 @click.argument("files", metavar="FILE...", type=click.Path(exists=True, allow_dash=True), nargs=-1, required=True)
 @host_paths_option
 def command(files: tuple[str, ...], host_paths: "HostPaths") -> None:
-    """Check manifests without a cluster. `-` reads standard input, and a folder stands for its .yaml files.
+    """Check manifests without a cluster.
 
-    The rules are those of the API server, with the kinds of Sedna and of the installed plug-ins, and those of the
-    controllers. Each mistake is reported with its file, line and field. Other custom resources are not checked, and
-    objects that a manifest refers to are not looked up. Give the same --allowed-host-path as to the manager.
+    FILE can also be `-` for standard input, or a folder, whose .yaml files are then checked.
+
+    The command applies the validation rules of the API server and of the controllers. It knows the kinds of Sedna and
+    of the installed plug-ins, and does not check other custom resources. Each mistake is reported with its file, line
+    and field. Objects that a manifest refers to are not looked up. Pass the same --allowed-host-path as to the manager.
     """
     from informers.support import needs_extra
 

@@ -1,7 +1,7 @@
 """Python types for the Sedna resources, and their CustomResourceDefinitions.
 
-`crds()` returns the definitions to install. `KINDS` has the types by name; `from_dict` of a type, such as
-`FederatedLearningJob`, parses an object.
+`crds()` returns the definitions to install. `KINDS` maps the name of each kind to its type. To parse an object, call
+`from_dict` on its type, such as `FederatedLearningJob`.
 """
 
 from __future__ import annotations

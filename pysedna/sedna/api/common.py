@@ -1,9 +1,9 @@
 """Types that the Sedna resources share: references, conditions, key-value pairs and workers.
 
-These structs decode objects, and `pysedna.sedna.api.crds` generates the CRDs from them, so the two always match. The
-field names in JSON are those of Sedna. None means that a field is absent, and absent fields are omitted when a struct
-is encoded. Pod templates remain plain mappings, so that fields that the controllers do not read reach the pods
-unchanged.
+These structs are used to decode objects, and `pysedna.sedna.api.crds` generates the CRDs from them, so the types and
+the CRDs always match. The JSON field names are the same as in Sedna. None means that a field is absent, and absent
+fields are omitted when a struct is encoded. Pod templates remain plain mappings, so the fields that the controllers do
+not read reach the pods unchanged.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from pysedna.sedna.api import pod_template
 GROUP = "sedna.io"
 VERSION = "v1alpha1"
 API_VERSION = f"{GROUP}/{VERSION}"
-CATEGORY = "sedna"  # of the CRDs of Models, Datasets and all kinds of jobs, for `kubectl get sedna`
+CATEGORY = "sedna"  # the CRD category of Models, Datasets and all job kinds, so that `kubectl get sedna` lists them
 MODEL = GroupVersionKind(API_VERSION, "Model")
 DATASET = GroupVersionKind(API_VERSION, "Dataset")
 
@@ -36,8 +36,8 @@ Int64: TypeAlias = Annotated[int, Meta(ge=0, extra_json_schema={"format": "int64
 ConditionStatus: TypeAlias = Literal["True", "False", "Unknown"]
 OpenObject: TypeAlias = Annotated[dict[str, Any], Meta(extra_json_schema=_OPEN)]
 
-# Only the API server checks these rules. Objects that were stored under another definition, such as Sedna's own, can
-# still be decoded, and their controllers report in a condition what is wrong.
+# Only the API server checks this constraint, not the decoder. So an object that was stored under another CRD, such as
+# Sedna's own, can still be decoded, and its controller reports the problem in a condition.
 NOT_EMPTY = Meta(extra_json_schema={"minItems": 1})
 
 PodTemplate: TypeAlias = Annotated[dict[str, Any], Meta(extra_json_schema=pod_template.SCHEMA)]
@@ -89,7 +89,7 @@ class Condition(Base, frozen=True, kw_only=True):
 
 
 class ReferenceCondition(Condition, frozen=True, kw_only=True):
-    """A condition of an object that jobs refer to. Type: Ready, False while the URL, Secret or data is unusable."""
+    """A condition of a Model or Dataset. The type Ready is False while the URL, Secret or data is unusable."""
 
 
 class DisconnectedNode(Base, frozen=True, kw_only=True):

@@ -1,10 +1,12 @@
 """Generates the CustomResourceDefinitions of the Sedna kinds from the types in this package.
 
-Group, names, short names and fields are those of Sedna, so existing manifests and clients work. In addition, the
-metadata of pod templates is kept, values have ranges and enums, and all kinds are in the category `sedna`
-(`kubectl get sedna`). `kubectl get` shows whether an object works and, if not, the reason; with `-o wide`, also what to
-do. The schemas of pod templates are not expanded, so each definition is a few kilobytes and fits into the annotation
-that `kubectl apply` writes.
+The group, names, short names and fields are the same as in Sedna, so existing manifests and clients work. Unlike
+Sedna's CRDs, these definitions keep the metadata of pod templates, restrict values with ranges and enums, and put all
+kinds in the category `sedna` (`kubectl get sedna`).
+
+`kubectl get` shows whether an object works and, if it does not, the reason. `kubectl get -o wide` also shows what to do
+about it. The schemas of pod templates are not expanded, so each definition takes only a few kilobytes and fits into the
+annotation that `kubectl apply` writes.
 """
 
 from __future__ import annotations
@@ -113,6 +115,6 @@ def _definition(kind: str, type_: type[CustomResource]) -> dict[str, Any]:
         columns=_COLUMNS.get(kind, _SERVICE if kind.endswith("Service") else _JOB),
         wide_columns=_WIDE_COLUMNS.get(kind, {"Message": ".status.message"}),
     )
-    # A status appears only when a manager has written it, as with Sedna's own definitions.
+    # Remove the default status. As with Sedna's own CRDs, an object has no status until a manager writes one.
     definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["status"].pop("default", None)
     return definition

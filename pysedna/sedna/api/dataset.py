@@ -20,7 +20,10 @@ from pysedna.sedna.api.common import (
 
 
 class DatasetSpec(Base, frozen=True, kw_only=True):
-    """The location of the data. `format` is free text for the workers; samples are counted only for txt and csv."""
+    """The location of the data.
+
+    `format` is free text that is passed to the workers. Samples are counted only if the format is txt or csv.
+    """
 
     url: Url
     format: Format
@@ -35,9 +38,9 @@ _KEYS = rule(
 
 
 class DatasetStatus(Base, frozen=True, kw_only=True):
-    """What the node's local controller has counted, and whether jobs can use the data.
+    """The number of samples that the node's local controller has counted, and whether jobs can use the data.
 
-    `location` identifies the node and the URL to which the count belongs.
+    `location` identifies the node and the URL at which the samples were counted.
     """
 
     number_of_samples: Count | None = None

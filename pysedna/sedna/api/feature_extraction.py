@@ -8,14 +8,14 @@ from pysedna.sedna.api.workloads import DeploymentWorker, ServiceStatus
 
 
 class FeatureExtractionServiceSpec(DeploymentWorker, frozen=True, kw_only=True):
-    """The model, and the worker that uses it. Of the fields of a Deployment, `replicas` and `template` are used."""
+    """The model, and the worker that uses it. Only the Deployment fields `replicas` and `template` are used."""
 
     model: Reference
     kafka_support: bool | None = None
 
 
 class FeatureExtractionServiceStatus(ServiceStatus, frozen=True, kw_only=True):
-    """The observed state, and what the workers have reported."""
+    """The observed state of the service, and the metrics that the workers have reported."""
 
     metrics: list[KeyValue] | None = None
 

@@ -18,14 +18,17 @@ class EvalSpec(Worker, frozen=True, kw_only=True):
 
 
 class DeployedModel(Reference, frozen=True, kw_only=True):
-    """The Model that the inference worker uses. With `hotUpdateEnabled`, the worker loads a new one while it runs."""
+    """The Model that the inference worker uses.
+
+    If `hotUpdateEnabled` is true, the worker loads a new model without restarting.
+    """
 
     hot_update_enabled: bool | None = None
     poll_period_seconds: Annotated[int, Meta(ge=1, extra_json_schema={"format": "int64"})] = 60
 
 
 class DeploySpec(Worker, frozen=True, kw_only=True):
-    """The inference worker, and when it gets a new model."""
+    """The inference worker, and the trigger that decides when a new model is deployed to it."""
 
     model: DeployedModel
     trigger: Trigger
@@ -33,7 +36,7 @@ class DeploySpec(Worker, frozen=True, kw_only=True):
 
 
 class IncrementalLearningJobSpec(Base, frozen=True, kw_only=True):
-    """The data, the models and the workers of the three stages."""
+    """The dataset, the models, and the workers for the three stages: training, evaluation and deployment."""
 
     initial_model: Reference
     dataset: LearningDataset

@@ -25,7 +25,7 @@ _Replicas = Annotated[int, Meta(ge=1, le=MAX_INT32, extra_json_schema={"format":
 
 
 class HorizontalPodAutoscaling(Base, frozen=True, kw_only=True):
-    """Autoscaling of a worker's pods; metrics and behavior are those of autoscaling/v2."""
+    """Autoscaling of a worker's pods. `metrics` and `behavior` have the same format as in autoscaling/v2."""
 
     max_replicas: _Replicas
     min_replicas: _Replicas | None = None
@@ -65,7 +65,7 @@ class JointInferenceServiceSpec(Base, frozen=True, kw_only=True):
 
 
 class JointInferenceServiceStatus(ServiceStatus, frozen=True, kw_only=True):
-    """The observed state, and what the edge worker has reported."""
+    """The observed state of the service, and the metrics that the edge worker has reported."""
 
     metrics: list[KeyValue] | None = None
     disconnected_nodes: list[DisconnectedNode] | None = None

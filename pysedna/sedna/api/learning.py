@@ -1,7 +1,7 @@
-"""What incremental and lifelong learning have in common: the dataset, the trigger of a stage, and the conditions.
+"""The types that incremental and lifelong learning share: the dataset, the trigger of a stage, and the conditions.
 
-Local controllers evaluate the triggers on the edge nodes. The rules here let the API server refuse what they could not
-evaluate.
+Local controllers evaluate the triggers on the edge nodes. The validation rules in this module make the API server
+reject triggers that a local controller could not evaluate.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ class LearningDataset(Base, frozen=True, kw_only=True):
 
 
 class Timer(Base, frozen=True, kw_only=True):
-    """The time of day in which the stage may start. It may include midnight."""
+    """The daily time window in which the stage may start. The window may span midnight."""
 
     start: TimeOfDay
     end: TimeOfDay
@@ -62,7 +62,7 @@ class TriggerCondition(Base, frozen=True, kw_only=True):
 
 
 class Trigger(Base, frozen=True, kw_only=True):
-    """When a stage starts."""
+    """The trigger that decides when a stage starts."""
 
     condition: TriggerCondition
     timer: Annotated[Timer | None, _NOT_A_MINUTE] = None
@@ -76,13 +76,13 @@ class TrainCondition(TriggerCondition, frozen=True, kw_only=True):
 
 
 class TrainTrigger(Trigger, frozen=True, kw_only=True):
-    """When training starts."""
+    """The trigger that decides when training starts."""
 
     condition: TrainCondition
 
 
 class TrainSpec(Worker, frozen=True, kw_only=True):
-    """The worker that trains the model, and when it starts."""
+    """The worker that trains the model, and the trigger that starts the training."""
 
     trigger: TrainTrigger
 
@@ -95,9 +95,10 @@ class LearningCondition(Condition, frozen=True, kw_only=True):
 
 
 class LearningStatus(Base, frozen=True, kw_only=True):
-    """The observed state. The last condition is the current one.
+    """The observed state. The last entry in `conditions` describes the current state of the job.
 
-    `enoughSamplesTime`: while the job waits to train, since when its Dataset has had enough new samples.
+    While the job is waiting to train, `enoughSamplesTime` is the time since which its Dataset has had enough new
+    samples.
     """
 
     conditions: list[LearningCondition] | None = None

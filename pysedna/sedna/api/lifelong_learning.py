@@ -12,7 +12,7 @@ from pysedna.sedna.api.learning import OUTPUT_KEYS, LearningDataset, LearningSta
 
 
 class LifelongLearningJobSpec(Base, frozen=True, kw_only=True):
-    """The data and the workers of the three stages."""
+    """The dataset, and the workers for the three stages: training, evaluation and deployment."""
 
     dataset: LearningDataset
     train_spec: TrainSpec
@@ -45,7 +45,7 @@ class KnownClasses(Base, frozen=True, kw_only=True):
 
 
 class UnseenSamples(Base, frozen=True, kw_only=True):
-    """The samples of unknown tasks."""
+    """The numbers of samples that belong to tasks which the job has not learned yet."""
 
     number_of_labeled_unseen_sample: int
     number_of_unseen_sample: int

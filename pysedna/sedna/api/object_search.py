@@ -10,7 +10,7 @@ from pysedna.sedna.api.workloads import DeploymentWorker, ServiceStatus
 
 
 class ObjectSearchServiceSpec(Base, frozen=True, kw_only=True):
-    """The worker that users ask, one tracking worker per camera, and the workers that compare objects."""
+    """The worker that receives user queries, one tracking worker per camera, and the workers that compare objects."""
 
     user_worker: Worker
     tracking_workers: Annotated[list[Worker], NOT_EMPTY]

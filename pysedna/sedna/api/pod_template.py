@@ -1,7 +1,7 @@
 """Validates the fields of a pod template that the controllers read.
 
-All other fields are passed on to the pods unchanged and validated by Kubernetes. The CRDs include this schema, and
-templates that were stored under another definition, such as Sedna's own, are checked when the spec is parsed.
+All other fields are passed on to the pods unchanged and validated by Kubernetes. The CRDs include this schema. A
+template that was stored under another CRD, such as Sedna's own, is checked when the spec is parsed.
 """
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ class Template(Part, frozen=True, kw_only=True):
 
 
 def _opened(schema: Mapping[str, Any]) -> dict[str, Any]:
-    """Let a schema allow fields that it does not list, and null for absent ones."""
+    """Return a copy of a schema that also allows unlisted fields, and allows null for optional fields."""
     result = {key: value for key, value in schema.items() if key != "description"}
     if "properties" in result:
         required = result.get("required", ())

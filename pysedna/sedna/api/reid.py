@@ -1,4 +1,4 @@
-"""The ReidJob resource: finds the same object again in recorded features."""
+"""The ReidJob resource: re-identifies an object in recorded feature vectors."""
 
 from __future__ import annotations
 

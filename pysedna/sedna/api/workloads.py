@@ -1,6 +1,6 @@
 """The specs of Deployments and Jobs, which some Sedna resources contain, and the statuses of jobs and services.
 
-The specs have all fields of `apps/v1` and `batch/v1`. Each class says which of them the controllers use.
+The specs accept all fields of `apps/v1` and `batch/v1`. Each class documents which fields the controllers use.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from msgspec import Meta
 
 from pysedna.sedna.api.common import Base, Condition, Count, Int64, OpenObject, Time, Url, Worker
 
-MOST_PODS = 1000  # of one job: each has its own name and is compared in every reconcile
+MOST_PODS = 1000  # the maximum per job, because each pod has its own name and is compared in every reconcile
 
 Phase: TypeAlias = Literal["Pending", "Running", "Succeeded", "Failed"]
 
@@ -58,7 +58,11 @@ class DeploymentWorker(Worker, frozen=True, kw_only=True):
 
 
 class JobWorker(Worker, frozen=True, kw_only=True):
-    """A worker with the spec of a Job. The fields up to `ttlSecondsAfterFinished` are used, as Kubernetes does."""
+    """A worker with the spec of a Job.
+
+    Only `template`, `completions`, `parallelism`, `backoffLimit`, `activeDeadlineSeconds` and `ttlSecondsAfterFinished`
+    are used. They have the same meaning as in a Kubernetes Job.
+    """
 
     completions: Annotated[int, Meta(ge=1, le=MOST_PODS, extra_json_schema={"format": "int32"})] | None = None
     parallelism: Annotated[int, Meta(ge=0, le=MOST_PODS, extra_json_schema={"format": "int32"})] | None = None
@@ -78,7 +82,10 @@ class JobWorker(Worker, frozen=True, kw_only=True):
 
 
 class DownloadedModel(Base, frozen=True, kw_only=True):
-    """The commit of a model on a hub that pods of a worker have. With `hubUnreachable`, a newer one may exist."""
+    """The commit of a model that the pods of a worker have downloaded from a model hub.
+
+    If `hubUnreachable` is true, the pods use an earlier download, and a newer commit may exist.
+    """
 
     worker: str
     url: str
@@ -100,7 +107,10 @@ class RunInput(Base, frozen=True, kw_only=True):
 
 
 class RunInputs(Base, frozen=True, kw_only=True):
-    """What all pods of a run use, including later ones. A change of the spec starts a run with another `specHash`."""
+    """The Models and Datasets that all pods of a run use, including pods that are created later.
+
+    Changing the spec starts a new run with a different `specHash`.
+    """
 
     spec_hash: str
     objects: list[RunInput]
@@ -123,7 +133,7 @@ class ServiceCondition(Condition, frozen=True, kw_only=True):
 
 
 class ServiceStatus(WorkloadStatus, frozen=True, kw_only=True):
-    """The observed state: `active` counts the available workers, `failed` those that currently cannot run."""
+    """The observed state. `active` counts the available workers, and `failed` the workers that currently cannot run."""
 
     conditions: list[ServiceCondition] | None = None
 

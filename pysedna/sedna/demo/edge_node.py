@@ -12,7 +12,10 @@ from pysedna.sedna.testing.local_controller import LocalController
 
 
 class EdgeNode:
-    """The steps first call `connect`, which chooses the node. `timeout`: the maximum seconds per wait."""
+    """An edge node with a simulated local controller. Call `connect` first, which chooses the node.
+
+    :param timeout: the maximum number of seconds for each wait
+    """
 
     def __init__(self, address: str, timeout: float) -> None:
         self._address, self._timeout = address, timeout
@@ -20,13 +23,13 @@ class EdgeNode:
         self._controller: LocalController | None = None
 
     def connect(self, node: str, samples: Mapping[str, int]) -> None:
-        """Start the local controller of `node`. `samples`: the number of samples at the URL of each dataset."""
+        """Start the local controller of `node`. `samples` maps the URL of each dataset to its number of samples."""
         controller = LocalController(f"http://{self._address}", node, samples=samples)
         with self._as_failed_step(f"{node} to connect to the manager"):
             self._controller = self._running.enter_context(controller)
 
     def wait_for(self, what: str, condition: Callable[[Mapping[Key, object]], bool]) -> None:
-        """Wait until `condition` is true for the objects that the node has. Raises StepFailed."""
+        """Wait until `condition` is true for the objects that the node has received. Raises StepFailed on timeout."""
         controller = self._connected_controller()
         with self._as_failed_step(f"{controller.node} {what}"):
             controller.wait(lambda: condition(controller.state.objects), self._timeout)
@@ -46,7 +49,7 @@ class EdgeNode:
 
     def stop(self) -> None:
         """Stop the local controller, if there is one. Current and future waits fail. May be called again."""
-        with contextlib.suppress(LocalControllerCrashed):  # the step has failed with it
+        with contextlib.suppress(LocalControllerCrashed):  # the step has already failed because of this crash
             self._running.close()
 
     def _connected_controller(self) -> LocalController:

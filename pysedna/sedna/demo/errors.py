@@ -1,4 +1,4 @@
-"""The error of the demo."""
+"""The exception that a step of the demo raises when it fails."""
 
 
 class StepFailed(Exception):

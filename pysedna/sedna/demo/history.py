@@ -1,7 +1,8 @@
 """`History`: all changes in the demo's namespace, and the queries that the steps use to check them.
 
-The final state proves little: two pods may have been created and one of them deleted again. So all watch events are
-kept, and a worker that exists twice at any time is recorded. Pure; filled by the `Recorder`.
+Checking only the final state would miss errors, such as a duplicate pod that was created and then deleted again. So
+the history keeps all watch events, and records every case in which two pods ran the same worker. This module does no
+I/O; the `Recorder` feeds it the events.
 """
 
 from collections.abc import Hashable, Mapping, Sequence
@@ -14,7 +15,7 @@ JOB_KINDS = ("federatedlearningjob", "jointinferenceservice")
 
 
 class ObservedEvent(NamedTuple):
-    """A watch event: seconds since the start; ADDED, MODIFIED or DELETED; and the object at that time."""
+    """A watch event, with its time in seconds since the start, its type (ADDED, MODIFIED or DELETED) and its object."""
 
     seconds: float
     type: str
@@ -31,7 +32,7 @@ class History:
         self._live: dict[tuple[str, ObjectKey], Object] = {}
 
     def observe(self, type: str, obj: Object, seconds: float) -> None:
-        """Add an event. If it shows that an object was replaced, the deletion of the old one is added first."""
+        """Add an event. If the object has replaced one of the same name, first add a DELETED event for the old one."""
         place = (obj.kind, obj.key)
         before = self._live.get(place)
         if before is not None and before.uid != obj.uid:
@@ -46,7 +47,7 @@ class History:
             self._check_duplicates(obj, seconds)
 
     def replace(self, kind: str, listed: list[Object], seconds: float) -> None:
-        """Add a list of all objects of one kind, as the events that lead to it from the known state."""
+        """Take a complete list of one kind, and add the events that turn the known state into the listed state."""
         present = {obj.key for obj in listed}
         for obj in self.live(kind):
             if obj.key not in present:
@@ -78,7 +79,7 @@ class History:
         return list(self._live.values())
 
     def includes(self, kind: str, listed: Sequence[Object], version: str) -> bool:
-        """Return True if all changes up to this list, with resource version `version`, have been observed."""
+        """Return whether the history contains all changes up to `listed`, which was listed at `version`."""
         newest = max((int(obj.resource_version) for obj in listed), default=0)
         seen = max(
             (int(event.object.resource_version) for event in self.events if event.object.kind == kind),
@@ -91,7 +92,7 @@ class History:
         return seen >= newest and not any(unseen_deletions)
 
     def mark(self) -> int:
-        """Return the current position, for `since`."""
+        """Return the current position in the history, which can later be passed to `since`."""
         return len(self.events)
 
     def since(self, mark: int, type: str, kind: str, labels: Mapping[str, str] | None = None) -> list[Object]:
@@ -116,14 +117,15 @@ class History:
 
 
 def worker_place(pod: Object) -> Hashable | None:
-    """Return what must be unique among pods: job and worker name, and for pods of a Deployment also their revision.
+    """Return a key that identifies the worker that a pod runs, or None if the pod is not a worker.
 
-    It does not use the pod's name, which can never exist twice. Returns None for pods that are not workers.
+    No two pods may have the same key. The key consists of the job and the worker name, plus the revision for the pods
+    of a Deployment. The pod's name would not reveal duplicates, because two pods never have the same name.
     """
     job = next((uid for kind in JOB_KINDS if (uid := pod.labels.get(f"{kind}.sedna.io/uid"))), None)
     if job is None:
         return None
-    # The pod of a new template or Deployment may start while the old one is terminating.
+    # Include the revision, because the pod of a new template or Deployment may start while the old pod is terminating.
     owner = pod.controller if _is_replica(pod) else None
     revision = None if owner is None else (owner.uid, pod.labels.get("pod-template-hash"))
     return job, environment(pod).get("WORKER_NAME"), revision

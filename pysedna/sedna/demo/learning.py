@@ -1,6 +1,6 @@
-"""The steps of the demo that need pods that really run: they train a model and use it.
+"""The steps of the demo that train a model and use it. Their pods run real programs.
 
-They apply the manifests in `examples/`, whose workers run as processes of this machine.
+The steps apply the manifests in `examples/`. The workers run as processes on this machine.
 """
 
 import re
@@ -24,7 +24,7 @@ IMAGES = {
     "big-model": [sys.executable, str(JOINT / "cloud.py")],
     "small-model": [sys.executable, str(JOINT / "edge.py")],
 }
-"""What runs in the containers of the examples."""
+"""The command that runs in place of each container image of the examples."""
 
 JOB, SERVICE = "faults", "fault-detection"
 TRAINER = f"{JOB}-train-1"
@@ -33,13 +33,16 @@ QUESTIONS = 1800
 
 
 def prepare(directory: Path) -> Sites:
-    """Put the data of the examples on the nodes of the cluster with this directory. Raises StepFailed."""
+    """Put the example data on the nodes of the cluster whose files are in `directory`. Raises StepFailed."""
     *alone, small = _accuracies(_run(FEDERATED / "prepare.py", str(directory)))
     return Sites(directory, alone, small)
 
 
 def model_is_trained(story: Story) -> str:
-    """Train a model on three nodes, and delete a trainer meanwhile. It is better than what a node can train alone."""
+    """Train a model on three nodes, and delete a trainer during the training.
+
+    Check that the resulting model is better than any model that a single node can train alone.
+    """
     assert story.sites is not None
     alone = story.sites.alone
     _apply(story, FEDERATED / "job.yaml", _hold_back_last_trainer)
@@ -58,7 +61,11 @@ def model_is_trained(story: Story) -> str:
 
 
 def service_answers(story: Story) -> str:
-    """Ask the service about all test data. Its small model asks the new one when it is unsure, and both are counted."""
+    """Send all test data to the inference service.
+
+    When the service's small model is unsure, it passes the request on to the newly trained model. Check the accuracy,
+    and that the status counts both the requests and the hard examples that were passed on.
+    """
     assert story.sites is not None
     _apply(story, JOINT / "service.yaml")
     story.wait_for("the big model to be ready", partial(_ready_pod, type="cloud"))
@@ -85,9 +92,10 @@ def _apply(story: Story, file: Path, change: Callable[[dict[str, Any]], None] = 
 
 
 def _hold_back_last_trainer(manifest: dict[str, Any]) -> None:
-    """Let the last trainer need a ConfigMap that does not exist yet.
+    """Keep the last trainer from starting, by making it depend on a ConfigMap that does not exist yet.
 
-    Each round waits for all trainers, so the training cannot end before another one is deleted and replaced.
+    Each round waits for all trainers. So the training cannot end before the demo has deleted another trainer and seen
+    it replaced.
     """
     if manifest["kind"] == "FederatedLearningJob":
         pod = manifest["spec"]["trainingWorkers"][-1]["template"]["spec"]
@@ -136,7 +144,7 @@ def _ready_pod(seen: History, type: str) -> Object | None:
 
 
 def _counters(seen: History) -> dict[str, int] | None:
-    """The counters of the service, as soon as they include all questions."""
+    """Return the counters in the service's status, or None until they include all test requests."""
     metrics = seen.status("JointInferenceService", SERVICE).get("metrics", ())
     counters = {metric["key"]: int(metric["value"]) for metric in metrics if metric["key"].endswith("Number")}
     return counters if counters.get("inferenceNumber") == QUESTIONS else None

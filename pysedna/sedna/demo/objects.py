@@ -1,7 +1,7 @@
-"""The manifests of the steps about the controllers: models, datasets, a federated job and a joint inference service.
+"""The manifests that the steps in `story` apply: models, datasets, a federated job and a joint inference service.
 
-They are based on Sedna's examples. The containers run `pause`, which works on any cluster. The URLs of models and
-datasets have a scheme that needs no volume and no download, so that a pod can start on any node.
+The manifests are based on Sedna's examples. The containers run `pause`, which works on any cluster. The URLs of models
+and datasets have a scheme that needs no volume and no download, so that a pod can start on any node.
 """
 
 from collections.abc import Mapping, Sequence
@@ -17,7 +17,7 @@ Manifest = dict[str, Any]
 
 
 def models(namespace: str) -> list[Manifest]:
-    """Return three models: the one that the job trains, and the big and the little one of the service."""
+    """Return three Models: the model that the job trains, and the service's big and little models."""
     names = ("surface-defects-model", "helmet-big-model", "helmet-little-model")
     return [_sedna("Model", name, namespace, {"url": f"oci://models/{name}", "format": "pb"}) for name in names]
 

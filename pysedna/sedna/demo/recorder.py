@@ -1,7 +1,7 @@
 """`Recorder`: watches the demo's namespace, records every event, and lets the steps wait for changes.
 
-It uses plain list and watch requests with one thread per kind instead of informers, because an informer may merge
-events, and the checks need every one.
+The recorder uses plain list and watch requests with one thread per kind. It does not use informers, because an
+informer may merge events, and the checks need every single event.
 """
 
 import logging
@@ -33,11 +33,11 @@ class Recorder:
         self._stop = threading.Event()
         self._given_up = False
         self._streams: dict[str, WatchStream] = {}
-        self._versions: dict[str, str] = {}  # each written by the thread of its kind
+        self._versions: dict[str, str] = {}  # the last resourceVersion per kind, written by that kind's watch thread
         self._threads: list[threading.Thread] = []
 
     def start(self) -> None:
-        """List all kinds, then start to watch them. Blocks for the lists and raises their exceptions."""
+        """List all kinds, and start watching them. Blocks until the list requests finish, and raises their errors."""
         for api_version, kind in self._kinds:
             resource = self._client.resource(api_version, kind)
             self._list(resource, kind)
@@ -65,9 +65,10 @@ class Recorder:
             return question(self._history)
 
     def wait_for(self, what: str, question: Callable[[History], T], timeout: float) -> T:
-        """Call `question(history)` after each event until its result is true, and return that.
+        """Call `question(history)` after each event until its result is true, and return that result.
 
-        Raises StepFailed after `timeout` seconds or `give_up`, with `what` and the existing pods in the message.
+        Raises StepFailed after `timeout` seconds, or when `give_up` is called. The error message contains `what` and,
+        after a timeout, the existing pods.
         """
         deadline = time.monotonic() + timeout
         with self._changed:

@@ -1,7 +1,7 @@
 """Runs the demo's manager replicas as separate processes, which elect a leader and can be killed.
 
-The current leader is read from the Lease. Each replica logs to its own file, and all end with the demo, even if that
-crashes.
+The current leader is read from the Lease. Each replica logs to its own file. All replicas exit when the demo ends, even
+if the demo crashes.
 """
 
 import sys
@@ -14,7 +14,7 @@ from pysedna.testing.control_plane.process import Server
 
 LEASE = "pysedna-manager"
 NAMES = ("manager-a", "manager-b")
-# Short, so that another replica takes over within seconds; the ratios are those of the defaults.
+# These durations are short, so that another replica takes over within seconds. Their ratios match the defaults.
 LEASE_DURATION, RENEW_DEADLINE, RETRY_PERIOD = 5.0, 3.5, 0.7
 STOP_SECONDS = 5.0
 RESTART_SECONDS = 1.0
@@ -23,10 +23,11 @@ RESTART_SECONDS = 1.0
 class Replicas:
     """Two `pysedna manager` processes that share a Lease. Call `start` only once.
 
-    One that exits is started again, as in a Deployment: on a busy machine the leader may lose the Lease.
+    A replica that exits is restarted, as in a Deployment. This is needed because the leader may lose the Lease and
+    exit on a busy machine.
 
-    `edge`: the address on which the leader serves edge nodes and takes the reports of workers. It is the same for all
-    replicas, as that of a Service.
+    :param edge: the address on which the leader serves edge nodes and receives the reports of workers. All replicas
+        use the same address, as if they were behind a Service.
     """
 
     def __init__(self, client: Client, kubeconfig: Path, namespace: str, directory: Path, *, edge: str) -> None:
@@ -36,13 +37,14 @@ class Replicas:
         self._key = ObjectKey(namespace, LEASE)
         self._servers = {name: Server(name, directory=directory, temporary=False) for name in NAMES}
         self._killed: set[str] = set()
-        self._lock = threading.Lock()  # a replica is not killed and restarted at the same time
+        self._lock = threading.Lock()  # prevents a replica from being killed and restarted at the same time
         self._stopping = threading.Event()
         self._restarter = threading.Thread(target=self._restart_exited, name="demo-replicas", daemon=True)
 
     def start(self) -> None:
         """Start all replicas, without waiting until they are ready."""
-        # A Lease without a holder can be acquired at once. Otherwise the first leader would wait for a lease duration.
+        # Create a Lease without a holder, which can be acquired at once. Otherwise the first leader would have to wait
+        # for one lease duration.
         self._leases.create({"metadata": {"namespace": self._key.namespace, "name": self._key.name}})
         for name, server in self._servers.items():
             server.start(self._command(name))
@@ -69,7 +71,7 @@ class Replicas:
         return _holder(lease)
 
     def kill(self, identity: str) -> None:
-        """Kill the replica with that identity, which may have just exited. Raises StepFailed if there is none."""
+        """Kill the replica with this identity, even if it has just exited. Raises StepFailed if it is unknown."""
         if identity not in self._servers:
             raise StepFailed(f"the holder of the Lease, {identity!r}, is not a replica of this demo")
         with self._lock:

@@ -44,7 +44,7 @@ LOG_LINES = 15
 
 @dataclass(frozen=True)
 class DemoOptions:
-    """The options of `pysedna demo`. `step_timeout`: maximum seconds per wait."""
+    """The options of `pysedna demo`. `step_timeout` is the maximum number of seconds for each wait."""
 
     step_timeout: float = 120.0
     control_plane: Literal["embedded", "real"] = "embedded"
@@ -54,7 +54,7 @@ def run_demo(options: DemoOptions, console: Console, *, steps: Sequence[Step] = 
     """Run `steps`, and print a table of the results.
 
     Returns the exit code: 0 if all steps passed, otherwise 1.
-    Call it in the main thread: Ctrl-C ends it with KeyboardInterrupt, after cleaning up.
+    Call this function in the main thread. On Ctrl-C, it cleans up and raises KeyboardInterrupt.
     """
     began = time.monotonic()
     outcomes: list[Outcome] = []
@@ -87,10 +87,10 @@ def run_demo(options: DemoOptions, console: Console, *, steps: Sequence[Step] = 
 
 
 def _interruptibly(play: Callable[[], T], give_up: Callable[[], None]) -> T:
-    """Run `play` on its own thread. An interrupt calls `give_up` to end it, and is raised when `play` has ended.
+    """Run `play` on its own thread. On KeyboardInterrupt, call `give_up`, wait for `play` to end, and re-raise.
 
-    An interrupt can occur anywhere in the main thread, even between acquiring a lock and the block that releases it,
-    and the client's lock would stay locked. So the main thread only waits here, and holds no locks.
+    A KeyboardInterrupt can occur anywhere in the main thread, even between acquiring a lock and entering the block that
+    releases it. The client's lock would then stay locked. So the main thread only waits here and holds no locks.
     """
     ends: SimpleQueue[tuple[T, None] | tuple[None, BaseException]] = SimpleQueue()
 

@@ -1,9 +1,11 @@
-"""The steps of the demo about the controllers. Each changes something in the cluster, and checks how they react.
+"""The steps of the demo that exercise the controllers.
+
+Each step changes something in the cluster, and checks how the controllers react.
 
 The steps use only `informers.Client` and a simulated edge node, not the code of the controllers or of the embedded
 cluster, so they work the same on a real cluster. A step returns one line that says what was checked, or raises
-StepFailed. Steps do not sleep but wait for events, up to `Story.timeout` seconds per wait (longer for the garbage
-collector).
+StepFailed. Steps wait for events instead of sleeping. Each wait takes at most `Story.timeout` seconds, except that the
+wait for the garbage collector may take longer.
 """
 
 import json
@@ -32,15 +34,17 @@ WORKERS = ("aggregation-0", "train-0", "train-1")
 CHILD_KINDS = {"Pod": "v1", "Service": "v1", "Deployment": "apps/v1", "ReplicaSet": "apps/v1"}
 IMPOSSIBLE_COUNT = 99
 NEW_DATASET, NEW_SAMPLES = "new-surface-defects", 500
-# The garbage collector discovers new kinds only every 30 s, and until then does not notice that their objects are gone.
+# The garbage collector discovers new kinds only every 30 s. Until then, it does not notice deleted owners of that kind.
 COLLECTION_SECONDS = 60.0
 
 
 @dataclass(frozen=True)
 class Sites:
-    """The data of the learning examples. `directory`: where the cluster keeps the files of its nodes.
+    """The prepared data of the learning examples.
 
-    `alone`: the accuracies of models that were trained on the data of one node each. `small`: that of the small model.
+    :param directory: the directory in which the cluster keeps the files of its nodes
+    :param alone: for each node, the accuracy of a model that was trained on the data of that node alone
+    :param small: the accuracy of the small model
     """
 
     directory: Path
@@ -50,7 +54,7 @@ class Sites:
 
 @dataclass(frozen=True)
 class Story:
-    """What a step needs to run. `sites`: on process nodes only."""
+    """Everything that a step needs to run. `sites` is set only if the nodes run pods as real processes."""
 
     client: Client
     namespace: str
@@ -117,7 +121,9 @@ def trainer_is_deleted(story: Story) -> str:
     second = _wait_for_worker(story, "train-0", unlike=hit)
     _check_same_place(story, first, second)
 
-    for _ in range(3):  # a busy machine may never manage it within a second; the result says how long it took
+    # Try up to three times to delete twice within a second. A busy machine may be too slow for that, so the step does
+    # not fail, and its result reports the actual time.
+    for _ in range(3):
         again, took = _delete_twice(story, first.name)
         hit |= again
         if took < 1:
@@ -132,7 +138,10 @@ def trainer_is_deleted(story: Story) -> str:
 
 
 def service_is_damaged(story: Story) -> str:
-    """Delete a pod of the service, then its edge Deployment: both are re-created; the cloud worker is unaffected."""
+    """Delete a pod of the service, then the service's edge Deployment.
+
+    Check that both are re-created, and that the cloud worker is unaffected.
+    """
     mark = story.recorder.query(History.mark)
     pod = _wait_for_service_pod(story, EDGE_LABELS)
     story.note(f"deleting pod {pod.name}")
@@ -153,7 +162,10 @@ def service_is_damaged(story: Story) -> str:
 
 
 def specs_are_edited(story: Story) -> str:
-    """Edit the job and the service: only changed workers are replaced. Changes to labels and status replace none."""
+    """Edit the specs of the job and the service, and check that only the affected workers are replaced.
+
+    Then change only labels and status, and check that no worker is replaced.
+    """
     mark = story.recorder.query(History.mark)
     before = {worker: _wait_for_worker(story, worker) for worker in WORKERS}
     edge, cloud = (_wait_for_service_pod(story, labels) for labels in (EDGE_LABELS, CLOUD_LABELS))
@@ -183,7 +195,10 @@ def specs_are_edited(story: Story) -> str:
 
 
 def edge_node_is_cut_off(story: Story) -> str:
-    """Cut the connection of a trainer's node: it catches up when it is back, and the round that it reports arrives."""
+    """Disconnect the node of a trainer, and reconnect it.
+
+    Check that the node receives the changes that it missed, and that the round it reported while offline arrives.
+    """
     node = _wait_for_worker(story, "train-0")["spec"]["nodeName"]
     job, new = _edge_key(story, "federatedlearningjob", JOB), _edge_key(story, "dataset", NEW_DATASET)
     url = f"/data/{NEW_DATASET}/index.txt"  # a local controller is sent only the datasets that it can open
@@ -207,9 +222,10 @@ def edge_node_is_cut_off(story: Story) -> str:
 
 
 def manager_dies(story: Story) -> str:
-    """Kill the active manager and delete a trainer at once: the other manager takes over and replaces only that pod.
+    """Kill the active manager, and immediately delete a trainer.
 
-    What the edge node reports while there is no active manager arrives, too.
+    Check that the other manager takes over and replaces only that pod. Also check that a report still arrives if the
+    edge node makes it while no manager is active.
     """
     mark = story.recorder.query(History.mark)
     victim = _wait_for_worker(story, "train-1")
@@ -218,7 +234,8 @@ def manager_dies(story: Story) -> str:
     began = story.recorder.seconds()
     story.managers.kill(leader)
     hit = _delete_pod(story, victim.name)
-    with story.edge.offline():  # otherwise it may send the report before it notices that the manager is gone
+    # Disconnect the node first. Otherwise it may send the report before it notices that the manager is gone.
+    with story.edge.offline():
         story.edge.report_round(_edge_key(story, "federatedlearningjob", JOB), 3)
     successor = story.managers.wait_for_other_holder(leader, story.timeout)
     took = story.recorder.seconds() - began
@@ -234,7 +251,10 @@ def manager_dies(story: Story) -> str:
 
 
 def children_are_collected(story: Story) -> str:
-    """Delete the jobs and services: their children are deleted, and nothing else. The edge node forgets the job."""
+    """Delete the jobs and services.
+
+    Check that their children and nothing else are deleted, and that the edge node drops the job.
+    """
     children = story.recorder.query(_children)
     inputs = _inputs(story)
     for kind in ("FederatedLearningJob", "JointInferenceService"):
@@ -266,7 +286,7 @@ STEPS = (
 
 
 def _wait_for_worker(story: Story, worker: str, *, unlike: Set[str] = frozenset()) -> Object:
-    # unlike: uids of pods to ignore
+    # Wait until the worker's pod is running, and return it. Pods whose UID is in `unlike` are ignored.
     name = f"{JOB}-{worker}"
 
     def running(seen: History) -> Object | None:
@@ -301,9 +321,9 @@ def _edge_key(story: Story, kind: str, name: str) -> Key:
 
 
 def _settle(story: Story, kind: str, name: str) -> None:
-    # Waits until the manager has processed all earlier writes to the object, and the history includes the results.
-    # It writes a wrong count to the status, which the manager corrects only after it has seen this write, and with it
-    # all earlier ones. So this waits for the manager without sleeping.
+    # Wait until the manager has processed all earlier writes to the object, and the history includes the results.
+    # To detect that without sleeping, write a wrong count to the status. The manager corrects the count only after it
+    # has seen this write, and by then it has also seen all earlier writes.
     written = story.resource(kind).patch(
         story.key(name), {"status": {"active": IMPOSSIBLE_COUNT}}, subresource="status"
     )
@@ -349,12 +369,13 @@ def _children(seen: History) -> list[Object]:
 
 
 def _delete_pod(story: Story, name: str) -> set[str]:
-    # Returns the uid of the deleted pod, if there was one. Each deleted pod must be replaced exactly once.
+    # Return a set with the UID of the deleted pod, or an empty set if there was no pod. Callers use the UIDs to check
+    # that each deleted pod is replaced exactly once.
     pods = story.resource("Pod")
     try:
         uid = pods.get(story.key(name)).uid
         pods.delete(story.key(name), uid=uid)
-    except (NotFoundError, ConflictError):  # a conflict: it was terminating, and has just been replaced
+    except (NotFoundError, ConflictError):  # a conflict means that the pod was terminating and has just been replaced
         story.note(f"pod {name} is already gone")
         return set()
     return {uid}
@@ -367,7 +388,8 @@ def _delete_twice(story: Story, name: str) -> tuple[set[str], float]:
     began = story.recorder.seconds()
     hit = _delete_pod(story, name)
     try:
-        # Short, so that both deletes happen within a second. The second one deletes whatever pod has the name by then.
+        # Wait only briefly, so that both deletes happen within a second. The second delete removes whichever pod has
+        # the name by then.
         story.recorder.wait_for("a replacement", lambda seen: old is None or _replaced(seen, old), 0.7)
     except StepFailed:
         story.note("no replacement within 0.7 s: deleting the same pod again")

@@ -69,7 +69,7 @@ class PlainView:
 
 
 class LiveView:
-    """Shows the steps, the pods and the latest messages, refreshed several times per second on a thread of rich."""
+    """Shows the steps, the pods and the latest messages. A background thread of `rich` refreshes the display."""
 
     def __init__(self, console: Console, seconds: Callable[[], float], titles: Sequence[str]) -> None:
         self._seconds = seconds
@@ -158,7 +158,7 @@ def print_table(console: Console, outcomes: Sequence[Outcome]) -> None:
 
 
 def make_view(console: Console, seconds: Callable[[], float], titles: Sequence[str]) -> View:
-    """Return a live view for a terminal, otherwise a plain one, for which the console gets at least 80 columns."""
+    """Return a live view if the console is a terminal. Otherwise return a plain view, at least 80 columns wide."""
     if console.is_terminal:
         return LiveView(console, seconds, titles)
     console.width = max(console.width, PLAIN_WIDTH)

@@ -1,4 +1,7 @@
-"""The message layer to the edge: `EdgeSink`, through which jobs notify the local controllers on edge nodes."""
+"""The message layer between the manager and the local controllers on edge nodes.
+
+Job controllers use `EdgeSink` to declare which objects each local controller should have.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
 """`SharedCertificate`: the TLS certificate of the edge port, which all replicas use and all nodes trust.
 
-The first leader creates it in a Secret. The nodes must not get the key, so they mount a ConfigMap with the certificate.
+The first leader creates the certificate and stores it in a Secret. The nodes must not get the private key, so they
+mount a ConfigMap that contains only the certificate.
 """
 
 from __future__ import annotations
@@ -23,7 +24,10 @@ CERTIFICATE, KEY = "tls.crt", "tls.key"
 
 
 class SharedCertificate:
-    """The Secret and the ConfigMap named `key`. `context` is for the server, after `load`."""
+    """A certificate that is stored in a Secret and published in a ConfigMap, both identified by `key`.
+
+    After `load` has been called, `context` is the TLS context for the server.
+    """
 
     def __init__(self, manager: Manager, key: ObjectKey) -> None:
         self._secrets, self._maps = manager.client.resource(SECRET), manager.client.resource("v1", "ConfigMap")
@@ -32,9 +36,10 @@ class SharedCertificate:
         manager.permit(("v1", "ConfigMap"), "create", "patch", namespace=key.namespace)
 
     def load(self) -> None:
-        """Load the Secret into the context, and publish its certificate. A missing Secret is created.
+        """Load the Secret into `context`, and publish the certificate in the ConfigMap. Create a missing Secret.
 
-        Raises the errors of the client, and OSError if the Secret has no certificate with its key.
+        Raises the errors of the Kubernetes client. Raises OSError if the Secret does not contain a certificate and the
+        matching private key.
         """
         metadata = {"name": self._key.name, "namespace": self._key.namespace}
         try:
@@ -50,7 +55,8 @@ class SharedCertificate:
             except ssl.SSLError as error:
                 expected = f"a certificate in {CERTIFICATE} and its private key in {KEY}"
                 raise OSError(f"Secret {self._key}: expected {expected}: {error}") from error
-        # Without its issuers: tunnels check no names, so they would accept every certificate of the same issuer.
+        # Publish only the leaf certificate. Tunnels do not check host names, so a tunnel that trusted the issuer would
+        # accept every certificate from that issuer.
         public = {CERTIFICATE: x509.load_pem_x509_certificate(chain).public_bytes(Encoding.PEM).decode()}
         try:
             self._maps.patch(self._key, {"data": public})
@@ -59,7 +65,10 @@ class SharedCertificate:
 
 
 def _self_signed() -> dict[str, bytes]:
-    """Return a new certificate and its key. It never expires (RFC 5280, 4.1.2.5), and tolerates wrong clocks."""
+    """Return a new self-signed certificate and its private key.
+
+    The certificate never expires (RFC 5280, 4.1.2.5). It is valid from 1970, so nodes with a wrong clock accept it too.
+    """
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "pysedna-manager")])
     certificate = x509.CertificateBuilder(

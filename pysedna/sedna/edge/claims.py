@@ -1,10 +1,11 @@
-"""Claims: which objects each node should have, and who says so. The rules for sending them are in `EdgeNode`.
+"""Tracks which objects each edge node should have. The rules for sending the objects are in `EdgeNode`.
 
-Each controller claims for its objects, always completely: what an earlier claim of the same owner had and the new one
-has not is taken back. A node should have the union of all claims. So controllers need not remember what they sent.
+A *claim* is the complete set of objects that one *owner* (a job or Dataset) needs on each node. A new claim replaces
+the owner's previous claim, so objects that are missing from the new claim are withdrawn. The desired state of a node is
+the union of all claims. Controllers therefore do not need to remember what they sent.
 
-Controllers see only `EdgeSink`, which `Claims` implements. `NullSink` is for clusters without local controllers:
-workers run there too, only reports from the edge are missing.
+Controllers use only the `EdgeSink` interface, which `Claims` implements. `NullSink` is for clusters without local
+controllers. Workers run in such clusters too, but no reports arrive from local controllers.
 """
 
 from __future__ import annotations
@@ -21,33 +22,41 @@ from pysedna.sedna.edge.node import EdgeNode, Record, Save, Send, Wait
 from pysedna.sedna.edge.objects import EdgeObject, Key, Memory
 
 NOT_SENT = "NotSentToNode"
-"""The reason of a condition or event about an object that a node does not get."""
+"""The reason in a condition or event which reports that an object cannot be sent to its node."""
 
 
 class EdgeSink(Protocol):
-    """Takes claims of controllers."""
+    """The interface through which controllers declare the objects that each edge node should have.
+
+    The complete set of objects that one job or Dataset needs on the nodes is called its *claim*.
+    """
 
     def claim(self, owner: Key, wanted: Mapping[str, Iterable[EdgeObject]]) -> None:
-        """Replace the claim of an owner. Call it in each reconcile. Thread-safe, and does not wait for the network.
+        """Replace the set of objects that an owner needs on edge nodes.
+
+        Call this method in each reconcile. It is thread-safe, and does not wait for the network.
 
         :param owner: the job or Dataset that needs the objects.
-        :param wanted: the objects by the name of their node; empty when the owner is gone.
-        :raises InsecureConnection: if an object has credentials that the connections may not carry.
+        :param wanted: the desired objects for each node name. Pass an empty mapping when the owner has been deleted.
+        :raises InsecureConnection: if an object has credentials, but connections are unencrypted or unauthenticated.
         """
 
     def delivered_since(self, node: str, key: Key) -> float | None:
         """Return when a node received the claimed content of an object, by `time.monotonic()`. Thread-safe.
 
-        None if the node has no connection, or has not received it yet.
+        Returns None if the node is not connected, or has not received the content yet.
 
         :param node: the name of the Node.
         :param key: the object, which need not be the owner of the claim.
         """
 
     def withheld(self, owner: Key) -> str | None:
-        """Return why a node does not get what an owner has claimed; None if its ledger is no obstacle. Thread-safe.
+        """Return why an owner's objects cannot be sent to a node, or None if nothing holds them back. Thread-safe.
 
-        :param owner: the job or Dataset. The claim stays, and is sent when the obstacle is gone.
+        Objects are held back when the node's ledger, the ConfigMap that records what was sent, is full or cannot be
+        written. The claim stays in place, and the objects are sent once the problem is resolved.
+
+        :param owner: the job or Dataset.
         """
         return None
 
@@ -64,17 +73,18 @@ class NullSink(EdgeSink):
 
 @dataclass(frozen=True, slots=True)
 class NodeStatus:
-    """`outstanding`: the number of objects that have yet to be sent to the node."""
+    """Whether a node is connected, and the number of objects that have yet to be sent to it (`outstanding`)."""
 
     connected: bool
     outstanding: int
 
 
 class Claims(EdgeSink):
-    """The state of all nodes. Thread-safe.
+    """The claims and the delivery state of all edge nodes. Thread-safe.
 
-    :param secure: the connections are encrypted and authenticated, so they may carry credentials.
-    :param wake: called with the name of a node, without the lock, when `next` may have something new for it.
+    :param secure: whether the connections are encrypted and authenticated, and so may carry credentials.
+    :param wake: called with a node's name when `next` may return a new action for that node. The lock is not held
+        during the call.
     """
 
     def __init__(self, *, secure: bool = False, wake: Callable[[str], None] = lambda node: None) -> None:
@@ -82,9 +92,10 @@ class Claims(EdgeSink):
         self._secure = secure
         self._lock = threading.Lock()
         self._nodes: dict[str, EdgeNode] = {}
-        self._claims: dict[tuple[str, Key], dict[Key, EdgeObject]] = {}  # for each object on a node: by owner
+        # For each (node, object key), the version of the object that each owner has claimed.
+        self._claims: dict[tuple[str, Key], dict[Key, EdgeObject]] = {}
         self._claimed: dict[Key, set[tuple[str, Key]]] = {}
-        self._claimants: set[Key] | None = set()  # the owners that have claimed; None when that no longer matters
+        self._claimants: set[Key] | None = set()  # the owners that have called `claim`; None after `restore`
         self._awaited: set[Key] = set()
         self._leftovers: dict[Key, set[str]] = {}
 
@@ -103,7 +114,7 @@ class Claims(EdgeSink):
         self._wake(touched)
 
     def have_claimed(self, owners: Iterable[Key]) -> bool:
-        """Return whether all these owners have claimed. After `restore`, the answer is always True.
+        """Return whether `claim` has been called for all these owners. After `restore`, always return True.
 
         :param owners: jobs and Datasets. An empty claim counts too.
         """
@@ -111,11 +122,12 @@ class Claims(EdgeSink):
             return self._claimants is None or self._claimants.issuperset(owners)
 
     def restore(self, ledger: Mapping[str, Record], existing: Iterable[Key]) -> None:
-        """Take over from an earlier manager, before the first node connects.
+        """Load the ledger that the previous manager left. Call this method before the first node connects.
 
-        :param ledger: by node, the objects that it may have, with their identities.
-        :param existing: those of them that exist in the cluster. They stay on the nodes until their controllers have
-            claimed. A Model, which belongs to no single job, stays until all have.
+        :param ledger: for each node, the objects that may exist on the node, with their identities.
+        :param existing: the objects in the ledger that still exist in the cluster. Each stays on its nodes at least
+            until its controller has called `claim` for it. A Model belongs to no single job, so it stays until `claim`
+            has been called for all existing jobs and Datasets.
         """
         with self._lock:
             present, claimants = set(existing), self._claimants or set()
@@ -130,37 +142,40 @@ class Claims(EdgeSink):
             self._release(decided | (claimants & self._leftovers.keys()))
 
     def next(self, node: str, now: float) -> Send | Save | Wait:
-        """Return what to do for a node now. See `EdgeNode.next`.
+        """Return the next action for a node. See `EdgeNode.next`.
 
         :param node: the name of the Node.
-        :param now: seconds of `time.monotonic()`.
+        :param now: the current `time.monotonic()`.
         """
         with self._lock:
             return self._node(node).next(now)
 
     def connect(self, node: str, now: float, *, checked: float = math.inf) -> None:
-        """A connection to this node has begun.
+        """Record that a node has connected.
 
         :param node: the name of the Node.
-        :param now: seconds of `time.monotonic()`.
-        :param checked: see `on_checked`. By default, credentials never wait for a check.
+        :param now: the current `time.monotonic()`.
+        :param checked: when the node was authenticated (see `on_checked`). With the default, credentials are always
+            sent without waiting for the node to be authenticated again.
         """
         with self._lock:
             self._node(node).connect(now)
             self._node(node).on_checked(checked)
 
     def on_checked(self, node: str, at: float) -> None:
-        """The identity of a connected node was valid at a time, so it may get the credentials claimed until then.
+        """Record that a connected node was authenticated, so it may receive credentials claimed up to that time.
 
         :param node: the name of the Node.
-        :param at: seconds of `time.monotonic()`.
+        :param at: the `time.monotonic()` at which the node was known to be authentic.
         """
         with self._lock:
             self._node(node).on_checked(at)
         self.wake(node)
 
     def unchecked_since(self, node: str) -> float | None:
-        """Return since when credentials have waited for `on_checked`, by `time.monotonic()`; None if none wait.
+        """Return since when new credentials have been waiting for the node to be authenticated again.
+
+        The result is a value of `time.monotonic()`, or None if no credentials are waiting. See `on_checked`.
 
         :param node: the name of the Node.
         """
@@ -168,7 +183,7 @@ class Claims(EdgeSink):
             return self._node(node).unchecked_since()
 
     def disconnect(self, node: str) -> None:
-        """The connection to this node has ended.
+        """Record that a node has disconnected.
 
         :param node: the name of the Node.
         """
@@ -177,19 +192,19 @@ class Claims(EdgeSink):
             self._drop_if_empty(node)
 
     def acknowledge(self, node: str, now: float) -> None:
-        """The node has read the last frame.
+        """Record that a node has read the frame that was sent last.
 
         :param node: the name of the Node.
-        :param now: seconds of `time.monotonic()`.
+        :param now: the current `time.monotonic()`.
         """
         with self._lock:
             self._node(node).acknowledge(now)
 
     def on_saved(self, node: str, record: Record) -> None:
-        """The ledger has this record of the node.
+        """Note that a node's record was written to the ledger.
 
         :param node: the name of the Node.
-        :param record: that of the `Save` which `next` has returned.
+        :param record: the record from the `Save` that `next` returned.
         """
         with self._lock:
             self._node(node).on_saved(record)
@@ -197,23 +212,26 @@ class Claims(EdgeSink):
         self.wake(node)
 
     def on_save_failed(self, node: str, record: Record, reason: str, retry: float) -> None:
-        """A record could not be written. The node still gets the objects that its ledger already has.
+        """Note that a node's record could not be written. Objects that are already in the ledger are still sent.
 
         :param node: the name of the Node.
-        :param record: that of the `Save` which `next` has returned.
-        :param reason: the error, for `withheld`.
-        :param retry: when to try the same record again, by `time.monotonic()`; infinity for the next connection.
+        :param record: the record from the `Save` that `next` returned.
+        :param reason: the error message, which `withheld` includes in its result.
+        :param retry: the `time.monotonic()` at which to retry the same record. Pass infinity to retry only when the
+            node reconnects.
         """
         with self._lock:
             self._node(node).on_save_failed(record, reason, retry)
         self.wake(node)
 
     def on_report(self, node: str, key: Key, needs: Memory = Memory.UNKNOWN) -> bool:
-        """The node reports on an object. Returns False if the object does not concern it.
+        """Record a node's report on an object, and return whether the report should be accepted.
+
+        A report is not accepted if the node is not supposed to have the object.
 
         :param node: the name of the Node.
         :param key: the object that the report is about.
-        :param needs: the memory without which the report does not count either.
+        :param needs: the in-memory state that the local controller must have for the report to be accepted.
         """
         with self._lock:
             state = self._node(node)
@@ -238,7 +256,7 @@ class Claims(EdgeSink):
             return {name: NodeStatus(node.connected, node.outstanding) for name, node in self._nodes.items()}
 
     def unreachable(self) -> dict[Key, set[str]]:
-        """Return, by owner, the nodes on which it claims objects and that have no connection."""
+        """Return, for each owner, the disconnected nodes on which the owner has claimed objects."""
         found: dict[Key, set[str]] = {}
         with self._lock:
             for (node, _), claims in self._claims.items():
@@ -248,9 +266,9 @@ class Claims(EdgeSink):
         return found
 
     def _update(self, place: tuple[str, Key], owner: Key, fresh: Mapping[tuple[str, Key], EdgeObject]) -> bool:
-        """Change an owner's claim for an object on a node, and return whether it differs from the one before.
+        """Update an owner's claim for one object on one node, and return whether the claim changed.
 
-        If several owners claim the same object, the latest claim counts.
+        If several owners claim the same object, the most recently changed claim wins.
         """
         claims, obj = self._claims.setdefault(place, {}), fresh.get(place)
         if claims.get(owner) == obj:
@@ -267,7 +285,10 @@ class Claims(EdgeSink):
         return True
 
     def _note(self, owner: Key) -> set[str]:
-        """Note that an owner has claimed, and return the nodes from which leftovers can now be deleted."""
+        """Note that an owner has called `claim`, and release the previous manager's objects that were waiting for it.
+
+        Returns the nodes on which objects were released.
+        """
         if self._claimants is not None:
             self._claimants.add(owner)
             return set()

@@ -1,4 +1,4 @@
-"""The credentials with which local controllers open the stores of Datasets, Models and jobs."""
+"""Reads the credentials that local controllers need to access the S3 storage of Datasets, Models and jobs."""
 
 from __future__ import annotations
 
@@ -17,9 +17,11 @@ _SENT = (*_NEEDED, "s3-usehttps")
 
 
 def credential_of(obj: Object, client: Client) -> dict[str, str] | None:
-    """Return the S3 settings in the Secret that an object names; None if it names none, or the token for a hub.
+    """Return the S3 settings from the Secret in an object's `spec.credentialName`.
 
-    Raises NotFoundError, InvalidNameError, and InvalidCredential for a Secret that would make a local controller crash.
+    Returns None if the object refers to no Secret, or if its URL points to a model hub, in which case the Secret holds
+    a hub token. Raises NotFoundError or InvalidNameError if the Secret does not exist or its name is invalid. Raises
+    InvalidCredential if the Secret lacks a setting without which a local controller would crash.
     """
     name = obj["spec"].get("credentialName")
     if not name or hub.parse(obj["spec"].get("url", "")):
@@ -36,10 +38,11 @@ def credential_of(obj: Object, client: Client) -> dict[str, str] | None:
 def claim_with_credentials(
     sink: EdgeSink, obj: Object, wanted: Callable[[], Mapping[str, Iterable[EdgeObject]]], recorder: EventRecorder
 ) -> str | None:
-    """Claim what `wanted` returns for `obj`. If credentials prevent it, claim nothing and record an event.
+    """Claim the objects that `wanted` returns, with `obj` as their owner.
 
-    Returns the message of that event, or that of `EdgeSink.withheld`. Raises ForbiddenError, also with an event, if the
-    manager may not read Secrets.
+    If the credentials are missing, invalid or cannot be sent securely, withdraw the claim, record an event, and return
+    the event's message. Otherwise return the result of `EdgeSink.withheld`. If the manager may not read Secrets, record
+    an event and raise ForbiddenError.
     """
     owner = Key.of(obj)
     try:

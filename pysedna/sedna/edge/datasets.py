@@ -13,7 +13,7 @@ from pysedna.sedna.edge.objects import EdgeObject, Key, edge_dataset
 
 
 def add_dataset_controller(manager: Manager, sink: EdgeSink, host_paths: HostPaths) -> None:
-    """Add the controller to a manager. Credentials are read from the Secret that a Dataset names."""
+    """Add the Dataset controller to a manager. It reads credentials from the Secret in `spec.credentialName`."""
     recorder = manager.recorder("dataset-controller")
 
     def reconcile(key: ObjectKey, context: Context) -> None:
@@ -27,10 +27,10 @@ def add_dataset_controller(manager: Manager, sink: EdgeSink, host_paths: HostPat
             sink.claim(owner, {})
             return
 
-        def wanted() -> dict[str, list[EdgeObject]]:
+        def desired() -> dict[str, list[EdgeObject]]:
             return {spec["nodeName"]: [edge_dataset(dataset, credential_of(dataset, context.client))]}
 
-        claim_with_credentials(sink, dataset, wanted, recorder)
+        claim_with_credentials(sink, dataset, desired, recorder)
 
     secrets = Watch(SECRET, named_by("spec.credentialName"), metadata_only=True)
     manager.controller("edge-dataset", DATASET, reconcile, watches=[secrets])

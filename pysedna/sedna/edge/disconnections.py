@@ -1,7 +1,8 @@
-"""Lists the nodes whose local controllers are away in `status.disconnectedNodes` of the objects that need them.
+"""Maintains `status.disconnectedNodes` of jobs and Datasets whose nodes have no connected local controller.
 
-Only the leader knows the connections. The status makes them known to every user who may read the job or Dataset. An
-object that a node does not get because of its ledger has an event that says so.
+Only the leader knows which nodes are connected. Writing this to the status makes it visible to every user who may read
+the job or Dataset. This module also records an event for each object that cannot be sent to a node because the node's
+ledger is full or cannot be written.
 """
 
 from __future__ import annotations
@@ -20,30 +21,31 @@ from pysedna.sedna.edge.rates import LimitedLog, Rate
 
 _log = logging.getLogger(__name__)
 
-GRACE = 30.0  # seconds that a node may take to connect, as after a change of leaders
+GRACE = 30.0  # seconds before a node is listed as disconnected, so that it can reconnect after a change of leaders
 INTERVAL = 2.0  # seconds between two checks
-TIMEOUT = 5.0  # seconds for a write
-EVENTS = 10  # per check
-REMINDER = 1800.0  # seconds until an event is repeated; the API server keeps it for an hour
+TIMEOUT = 5.0  # timeout of a status write, in seconds
+EVENTS = 10  # maximum number of events recorded per check
+REMINDER = 1800.0  # seconds until an event is recorded again; the API server keeps events for an hour
 
 
 def disconnected_nodes(obj: Object) -> dict[str, str]:
-    """Return the nodes that the status of an object lists, each with the time at which it was first missed."""
+    """Return the nodes in an object's `status.disconnectedNodes`, each with the time it was first seen disconnected."""
     return {node["name"]: node["since"] for node in (obj.get("status") or {}).get("disconnectedNodes") or ()}
 
 
 class DisconnectionWriter:
-    """A runnable of the leader that keeps the field up to date, for those `kinds` that the manager reconciles."""
+    """A leader-only runnable that updates `status.disconnectedNodes` for the `kinds` that the manager reconciles."""
 
     name = "edge-disconnections"
 
     def __init__(self, manager: Manager, claims: Claims, kinds: Container[str]) -> None:
         self._manager, self._claims, self._kinds = manager, claims, kinds
-        self._away: dict[str, float] = {}  # by node: since when, by the manager's monotonic clock
-        # By uid. The cache cannot tell what was written, because Sedna's own definitions drop the field.
+        self._away: dict[str, float] = {}  # since when each node has been disconnected, by the manager's clock
+        # The nodes that were last written to each object's status, by UID. The informer cache is not a reliable source
+        # for this, because with upstream Sedna's CRDs the API server prunes the field.
         self._listed: dict[str, dict[str, str]] = {}
         self._recorder, self._log = manager.recorder("edge"), LimitedLog(_log)
-        self._writes, self._events = Rate(1 / 30, 4), Rate(1 / REMINDER, 1)  # by uid
+        self._writes, self._events = Rate(1 / 30, 4), Rate(1 / REMINDER, 1)  # both limits are per object UID
 
     def run(self, stop: threading.Event) -> None:
         """Check the connections until `stop` is set. A write that fails is repeated at a later check."""
@@ -65,7 +67,7 @@ class DisconnectionWriter:
                 left -= 1
 
     def _changes(self) -> Iterator[tuple[Object, dict[str, str]]]:
-        """Yield the objects whose lists are out of date, with the new lists."""
+        """Yield each object whose `status.disconnectedNodes` is out of date, together with the new value."""
         now, unreachable, objects = self._manager.clock.now(), self._claims.unreachable(), self._objects()
         self._away = {node: self._away.get(node, now) for nodes in unreachable.values() for node in nodes}
         overdue = {node: rfc3339(time.time() - (now - at)) for node, at in self._away.items() if now - at >= GRACE}

@@ -1,14 +1,14 @@
 """Exceptions of the message layer to the edge.
 
 EdgeError
-├── InsecureConnection  credentials were to be sent without encryption, or to anonymous clients
-├── InvalidCredential   a Secret lacks what local controllers need to open a store
+├── InsecureConnection  credentials would have been sent without encryption, or to unauthenticated clients
+├── InvalidCredential   a Secret lacks a setting that local controllers need to access S3 storage
 ├── ListenError         the server cannot listen on its address
 ├── BadFrame            a peer sent something that is not a frame of the protocol
-├── BadReport           a report names a location that its job does not allow, or is malformed
-├── Refused             a client may not connect as the node that it names
-├── CannotCheck         it is unknown whether a client may connect
-└── RateLimited         a client has to connect later
+├── BadReport           a report is malformed, or contains a path or URL that its job does not allow
+├── Refused             a client failed to authenticate as the node whose name it sent
+├── CannotCheck         the authentication of a client could not be completed
+└── RateLimited         a client exceeded a rate limit and has to connect again later
 """
 
 from __future__ import annotations
@@ -21,11 +21,14 @@ class EdgeError(Exception):
 
 
 class InsecureConnection(EdgeError):
-    """A claim has credentials, but connections are not encrypted or not authenticated. The claim was not changed."""
+    """An object to be sent to a node contains credentials, but the connections are not encrypted or not authenticated.
+
+    `EdgeSink.claim` raises this error, and leaves the owner's previous claim in place.
+    """
 
 
 class InvalidCredential(EdgeError):
-    """A Secret lacks what local controllers need to open a store."""
+    """A Secret lacks a setting that local controllers need to access S3 storage."""
 
 
 class ListenError(EdgeError):
@@ -37,25 +40,26 @@ class BadFrame(EdgeError):
 
 
 class BadReport(EdgeError):
-    """A report names a location that its job does not allow, or is malformed."""
+    """A report is malformed, or contains a path or URL that its job does not allow."""
 
 
 class Refused(EdgeError):
-    """A client may not connect as the node that it names."""
+    """A client failed to authenticate as the node whose name it sent."""
 
 
 class CannotCheck(EdgeError):
-    """It is unknown whether a client may connect, for example because the file of tokens is malformed."""
+    """The authentication of a client could not be completed, for example because the token file is malformed."""
 
 
 class RateLimited(EdgeError):
-    """A client has to connect later."""
+    """A client exceeded a rate limit and has to connect again later."""
 
 
 def is_permanent(error: InformersError) -> bool:
-    """Return whether it is useless to repeat a write, because the API server rejects its content.
+    """Return whether retrying a failed write is useless because the content of the request is invalid.
 
-    A conflict, a missing permission and a kind that is not served can all end while the content stays the same.
+    A conflict, a missing permission and a kind that is not served are not permanent errors. In these cases, the same
+    request may succeed later.
     """
     if not isinstance(error, ApiError):
         return isinstance(error, ValueError)

@@ -1,9 +1,9 @@
 """The wire format of Sedna's local controllers: one JSON text per WebSocket frame.
 
-A frame has a header, which names an object and an operation, and as content the object, or a report about it, as base64
-of JSON.
+A frame has a header and a content. The header identifies an object and an operation. The content is base64-encoded
+JSON, and holds either the object or a report about the object.
 
-A worker whose node has no local controller posts its reports to the manager instead, at
+A worker whose node has no local controller posts its reports directly to the manager, at
 `LC_SERVER/sedna/workers/WORKER_NAME/info`.
 """
 
@@ -20,10 +20,10 @@ from pysedna.sedna.edge.objects import Key
 from pysedna.serving.json_size import check_decoded_size, decoded_size
 
 Operation: TypeAlias = Literal["insert", "delete"]
-"""`insert` is for changes too: local controllers do not implement `update`."""
+"""The operations that the manager sends. Changes are sent as `insert`, because local controllers lack `update`."""
 
 MAX_FRAME = 4 * 1024 * 1024
-"""The largest frame that is accepted, in bytes. Reports have a few hundred."""
+"""The size of the largest frame that is accepted, in bytes. A typical report has a few hundred bytes."""
 _MAX_DECODED = 16 << 20
 WORKER_REPORT_PATH = re.compile(r"/sedna/workers/[^/]+/info")
 _UNNAMED_KIND = "default"
@@ -37,9 +37,9 @@ class Report:
     key: Key
     content: dict[str, Any]
     size: int = field(default=0, compare=False)
-    """About how many bytes of memory it takes."""
+    """The approximate memory use of the report, in bytes."""
     node: str | None = field(default=None, compare=False)
-    """The node whose connection it came from; None if a worker has posted it."""
+    """The node that sent the report, or None if a worker posted the report directly."""
 
 
 def encode(operation: Operation, key: Key, content: bytes) -> str:
@@ -54,9 +54,10 @@ def encode(operation: Operation, key: Key, content: bytes) -> str:
 
 
 def decode(frame: str | bytes) -> Report | None:
-    """Return the report in a frame of a local controller.
+    """Return the report in a frame from a local controller.
 
-    Returns None for the greeting (a header without a frame) and for empty reports. Raises BadFrame.
+    Returns None for an empty report, and for the bare header that a local controller sends as a greeting when it
+    connects. Raises BadFrame.
     """
     message = _parse_object(frame, "the frame")
     if "header" not in message and "resourceKind" in message:
@@ -79,7 +80,7 @@ def decode(frame: str | bytes) -> Report | None:
 
 
 def _parse_object(text: str | bytes, what: str) -> dict[str, Any]:
-    """Decode a JSON object from a client. Raises BadFrame, whose message calls it `what`."""
+    """Decode a JSON object from a client. Raises BadFrame, using `what` to describe the input in the error message."""
     data = text.encode(errors="surrogatepass") if isinstance(text, str) else text
     try:
         check_decoded_size(data, _MAX_DECODED)
@@ -95,9 +96,10 @@ def _parse_object(text: str | bytes, what: str) -> dict[str, Any]:
 
 
 def worker_report(body: bytes) -> Report:
-    """Return what a local controller would report about the owner of the worker. Raises BadFrame.
+    """Convert a worker's HTTP report into the report that a local controller would send about the worker's job.
 
-    Sedna's library gives federated workers an owner of the kind "default", so their owner follows from their name.
+    For federated learning workers, Sedna's library sends "default" as the owner's kind, so the job is derived from the
+    worker's name instead. Raises BadFrame.
     """
     message = _parse_object(body, "the report")
     kind, name = message.get("ownerKind"), message.get("ownerName")

@@ -1,8 +1,9 @@
-"""`Gate`: checks the identity of clients, when they connect and while they are connected, within rate limits.
+"""`Gate`: authenticates clients when they connect and again while they are connected, subject to rate limits.
 
-A check of a service account token is a request to the API server, which any client can cause. Only failed checks count
-against the limits for strangers, and a token that has passed before is exempt from them. So a flood of wrong tokens
-does not keep a known node from reconnecting, even from the same address.
+Checking a service account token takes a request to the API server, and any client can trigger such a check. Checks of
+unknown tokens are therefore rate-limited, and only failed checks count against these limits. A token that has been
+accepted before is exempt from these limits. So a flood of wrong tokens does not keep a known node from reconnecting,
+even if the flood comes from the node's own address.
 """
 
 from __future__ import annotations
@@ -17,26 +18,28 @@ from pysedna.sedna.edge.errors import RateLimited, Refused
 from pysedna.sedna.edge.identity import REVIEW_CACHE, Credentials, Identity, ServiceAccountTokens
 from pysedna.sedna.edge.rates import Rate
 
-CHECKS = 4  # new clients that are checked at the same time, and as many connected ones; each takes a thread
+CHECKS = 4  # maximum concurrent checks of new clients, and separately of connected clients; each check uses a thread
 
 
 class Gate:
-    """For the server's event loop. The checks return a time of `time.monotonic()` at which the client was valid.
+    """Authenticates clients. The methods must be called on the server's event loop.
 
-    They raise Refused, and CannotCheck or the errors of the client if the answer is unknown.
+    `admit` and `recheck` return the `time.monotonic()` at which the client's credentials were known to be valid. They
+    raise Refused if the credentials are rejected. If the check cannot be completed, they raise CannotCheck or an error
+    of the Kubernetes client.
     """
 
     def __init__(self, identity: Identity) -> None:
         self._identity = identity
         self._reviews = isinstance(identity, ServiceAccountTokens)
         self.lag = REVIEW_CACHE if self._reviews else 0.0
-        """Seconds for which a client may still pass after it was revoked."""
+        """Seconds for which revoked credentials may still be accepted, because the API server caches token reviews."""
         self._arrivals, self._rechecks = asyncio.Semaphore(CHECKS), asyncio.Semaphore(CHECKS)
         self._connects, self._failures_by_address, self._failures = Rate(1.0, 20), Rate(2.0, 20), Rate(10.0, 50)
-        self._passed: LRUCache[str, bytes] = LRUCache(10_000)  # by node: the hash of its last valid token
+        self._passed: LRUCache[str, bytes] = LRUCache(10_000)  # the hash of the last accepted token of each node
 
     async def admit(self, credentials: Credentials, address: str | None) -> float:
-        """Check a client that wants to connect. Raises RateLimited too."""
+        """Authenticate a client that is connecting. Raises RateLimited if the client exceeds a rate limit."""
         node, token = credentials.node, _hash(credentials)
         async with self._arrivals:
             now, is_known = time.monotonic(), self._passed.get(node) == token
@@ -48,7 +51,7 @@ class Gate:
                 raise RateLimited("too many tokens were refused")
             try:
                 checked = await self._check(credentials)
-            except BaseException:  # also if the client has gone: the request was made
+            except BaseException:  # includes cancellation when the client hangs up, as the request was still made
                 if self._reviews and not is_known:
                     self._failures_by_address.spend(address, now)
                     self._failures.spend(None, now)
@@ -59,7 +62,7 @@ class Gate:
             return checked
 
     async def recheck(self, credentials: Credentials) -> float:
-        """Check a connected client. New clients cannot delay this."""
+        """Authenticate a connected client again. New clients use a separate semaphore, so they cannot delay this."""
         async with self._rechecks:
             return await self._check(credentials)
 
@@ -69,7 +72,8 @@ class Gate:
             await asyncio.to_thread(self._identity.check, credentials)
         except Refused:
             if self._passed.get(credentials.node) == _hash(credentials):
-                del self._passed[credentials.node]  # its holder must not use up the connects of the node
+                # Forget the revoked token, so that its holder cannot use up the node's connection rate limit.
+                del self._passed[credentials.node]
             raise
         return started - self.lag
 

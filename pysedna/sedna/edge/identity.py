@@ -1,10 +1,11 @@
-"""Checks that a client is the local controller of the node that it names.
+"""Authenticates a client as the local controller of the node whose name it sends.
 
-A local controller sends the text of its environment variable NODENAME in the header `Node-Name`, and uses the variable
-for nothing else. So NODENAME can be "edge1 TOKEN". A local controller cannot use TLS, but a tunnel on its node can, and
-present a client certificate for the node.
+A local controller sends the value of its environment variable NODENAME in the `Node-Name` header, and uses the variable
+for nothing else. So NODENAME can also carry a token, as in "edge1 TOKEN". A local controller cannot use TLS, but a
+tunnel on its node can use TLS and present a client certificate for the node.
 
-A check is repeated while the client is connected, so it always uses the present contents of a file.
+Connected clients are authenticated again periodically. Each check uses the current contents of the token file or CA
+file.
 """
 
 from __future__ import annotations
@@ -28,16 +29,17 @@ T = TypeVar("T")
 
 REVIEW_CACHE = 10.0  # seconds for which kube-apiserver remembers that a token was valid
 _NAME = re.compile(r"(?=.{1,253}$)[a-z0-9]([a-z0-9.-]*[a-z0-9])?")
-# What a TokenReview says if the API server could not look up the token's account or pod.
+# Matches the errors in a TokenReview which mean that the API server failed to look up the token's account or pod.
 _NO_LOOKUP = re.compile(r"deadline exceeded|context canceled|connection refused|timed out|i/o timeout|etcdserver: ")
 _NODE_OF_TOKEN = "authentication.kubernetes.io/node-name"
 
 
 @dataclass(frozen=True, slots=True)
 class Credentials:
-    """What a client presents. `certificate` is None if TLS has not verified one (see `ssl.SSLSocket.getpeercert`).
+    """The node name, token and certificate that a client presents.
 
-    `verifier` is the context that has verified it.
+    `certificate` is the verified client certificate (see `ssl.SSLSocket.getpeercert`), or None if there is none.
+    `verifier` is the TLS context that verified the certificate.
     """
 
     node: str
@@ -49,7 +51,7 @@ class Credentials:
     def of(
         cls, header: str, certificate: Mapping[str, Any] | None, verifier: ssl.SSLContext | None = None
     ) -> Credentials:
-        """Read the header `Node-Name`. Raises Refused if it names no node."""
+        """Parse the `Node-Name` header. Raises Refused if the node name or the token is malformed."""
         node, _, token = header.strip().partition(" ")
         if not _NAME.fullmatch(node):
             raise Refused(f"Node-Name: expected the name of a node, got {node[:253]!r}")
@@ -59,24 +61,28 @@ class Credentials:
 
 
 class Identity(Protocol):
-    """A way to check clients."""
+    """A method of authenticating clients."""
 
     def check(self, credentials: Credentials) -> None:
-        """Raise Refused if the client is not the node that it names. May block; called from several threads.
+        """Raise Refused unless the credentials prove that the client is the node `credentials.node`.
 
-        Raises CannotCheck, or an error of the client, if the answer is unknown.
+        This method may block, and is called from several threads. It raises CannotCheck or an error of the Kubernetes
+        client if the check cannot be completed.
         """
 
 
 class AnyClient:
-    """Accepts every client as any node, as upstream's manager does."""
+    """Accepts every client without authentication, as upstream Sedna's manager does."""
 
     def check(self, credentials: Credentials) -> None:
         """Accept the client."""
 
 
 class _FollowedFile(Generic[T]):
-    """What `load` makes of a file, loaded again when the file changes. Thread-safe. Raises CannotCheck."""
+    """The result of parsing a file with `load`. The file is parsed again when its content changes. Thread-safe.
+
+    The constructor and `current` raise CannotCheck if the file cannot be read or parsed.
+    """
 
     def __init__(self, path: Path, load: Callable[[bytes], T]) -> None:
         self._path, self._load, self._lock = path, load, threading.Lock()
@@ -95,13 +101,13 @@ class _FollowedFile(Generic[T]):
 
 
 class ClientCertificates:
-    """Accepts clients whose certificate has the node's name, or `system:node:NAME`, as common name, until it expires.
+    """Accepts clients with an unexpired certificate whose common name is the node's name or `system:node:NAME`.
 
-    The server must take its TLS contexts from `context`. Only a handshake can verify a certificate, so all clients have
-    to connect again when the file changes. Raises CannotCheck.
+    The server must get its TLS contexts from `context`. A certificate can be verified only during a TLS handshake, so
+    all clients have to reconnect when the CA file changes. Raises CannotCheck if the CA file cannot be loaded.
 
-    :param authority: a PEM file with the certificates of the authorities, and optionally their revocation lists.
-    :param new_context: returns a new context with the server's certificate, which trusts no authority.
+    :param authority: a PEM file with the CA certificates, and optionally their revocation lists.
+    :param new_context: returns a new TLS context that has the server's certificate and does not trust any CA yet.
     """
 
     def __init__(self, authority: Path, new_context: Callable[[], ssl.SSLContext]) -> None:
@@ -119,7 +125,7 @@ class ClientCertificates:
         """Return the context for a new connection."""
         try:
             return self._file.current()
-        except CannotCheck:  # `check` reports it
+        except CannotCheck:  # `check` raises the same error after the handshake
             return self._file.last_valid
 
     def check(self, credentials: Credentials) -> None:
@@ -148,7 +154,10 @@ class NodeTokens:
 
 
 class TokenFile:
-    """Accepts clients by a file that has a line `NODE TOKEN` for each node. Raises CannotCheck."""
+    """Accepts clients whose token is listed in a file, which has one `NODE TOKEN` line per node.
+
+    Raises CannotCheck if the file cannot be read or parsed.
+    """
 
     def __init__(self, path: Path) -> None:
         self._file = _FollowedFile(path, _node_tokens)
@@ -168,17 +177,17 @@ def _node_tokens(content: bytes) -> NodeTokens:
 
 @dataclass(frozen=True, slots=True)
 class ServiceAccountTokens:
-    """Accepts clients that present a token of the service account `namespace:name`, made for a pod on their node.
+    """Accepts clients that present a service account token which was issued for a pod on their node.
 
-    The API server checks the token. Other service accounts are refused, because every pod on a node can get a token
-    that names the node.
+    The API server validates the token in a TokenReview. The token must belong to `account`, given as `namespace:name`.
+    Tokens of other service accounts are rejected, because every pod on a node can get a token with that node's name.
     """
 
     client: Client
     account: str
 
     def check(self, credentials: Credentials) -> None:
-        """See `Identity.check`. Raises errors of the client too."""
+        """See `Identity.check`. Also raises the errors of the Kubernetes client if the TokenReview request fails."""
         if not credentials.token:
             raise Refused(f"{credentials.node}: no token after the node's name")
         review = {

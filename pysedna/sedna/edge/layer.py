@@ -1,7 +1,8 @@
 """`EdgeLayer`: connects the local controllers on edge nodes to the controllers of a manager.
 
-Only the leader serves the edge, so the Service selects a label that the leader moves to its own pod. With a selector,
-Kubernetes writes both EndpointSlices and the Endpoints that EdgeMesh reads.
+Only the leader accepts connections from edge nodes. The manager's Service therefore selects a label that the leader
+moves to its own pod. Because the Service has a selector, Kubernetes maintains both its EndpointSlices and the Endpoints
+object that EdgeMesh reads.
 """
 
 from __future__ import annotations
@@ -41,20 +42,26 @@ KINDS = (
 """The kinds that local controllers know."""
 
 RETRY = 2.0
-FIRST_CLAIMS = 10.0  # seconds for which the first manager of a cluster waits for the claims of learning jobs
+FIRST_CLAIMS = 10.0  # maximum seconds to wait for learning jobs to claim their nodes if there is no ledger yet
 _POLL = 0.1
 LEADER_LABEL = "sedna.io/serves-edge"
 RELABEL = 10.0  # seconds between checks that only the leader has the label
 
 
 class EdgeLayer:
-    """A runnable of a manager: while the manager leads, it serves local controllers on `address` ("host:port").
+    """A manager runnable that serves local controllers while the manager is the leader.
 
-    It adds the controllers that send Datasets and that write reports. Job controllers state in `claims` which objects
-    each node should have. `identity` checks who connects. Credentials are sent only with `tls`, and never to
-    `AnyClient`. The ledger is kept in `namespace`. `pod`: the name of the manager's pod there, which gets
-    `LEADER_LABEL`. `secret`: the name of a `SharedCertificate` there, which replaces `tls`. Datasets outside of
-    `host_paths` are not sent.
+    The layer adds the controllers that send Datasets to nodes and that write the nodes' reports into status fields. Job
+    controllers use the `claims` attribute to declare which objects each node should have. Storage credentials are sent
+    to nodes only over TLS, and never if `identity` is `AnyClient`.
+
+    :param address: the "host:port" to listen on.
+    :param identity: authenticates the clients.
+    :param tls: the server's TLS context, or a function that returns it.
+    :param namespace: the namespace in which the ledger is stored.
+    :param pod: the name of the manager's pod in `namespace`. The pod gets `LEADER_LABEL` while the manager leads.
+    :param secret: the name of the Secret of a `SharedCertificate` in `namespace`. If set, it is used instead of `tls`.
+    :param host_paths: the allowed host paths. A Dataset whose path is not allowed is not sent to its node.
     """
 
     name = "edge"
@@ -73,7 +80,7 @@ class EdgeLayer:
     ) -> None:
         self._certificate = None
         if secret:
-            from pysedna.sedna.edge.certificate import SharedCertificate  # only this needs cryptography
+            from pysedna.sedna.edge.certificate import SharedCertificate  # imported late because it needs cryptography
 
             self._certificate = SharedCertificate(manager, ObjectKey(namespace, secret))
             tls = self._certificate.context
@@ -105,7 +112,7 @@ class EdgeLayer:
         manager.permit(("v1", "ConfigMap"), "list", "create", "patch", namespace=namespace)
 
     def port(self, timeout: float | None = None) -> int:
-        """Return the port, and block until nodes can connect to it. Raises TimeoutError."""
+        """Block until nodes can connect, and return the server's port. Raises TimeoutError."""
         return self._server.port(timeout)
 
     def run(self, stop: threading.Event) -> None:
@@ -113,7 +120,8 @@ class EdgeLayer:
         self._wait_for_controllers(stop)
         while not stop.is_set():
             try:
-                # The ledger first: an object that is created later has a controller that will claim.
+                # Read the ledger before listing the objects. An object that is created after the list is still
+                # claimed by its controller.
                 ledger = self._ledger.load()
                 existing = self._existing(ledger)
                 if self._certificate is not None:
@@ -129,9 +137,10 @@ class EdgeLayer:
                 return
 
     def _wait_for_controllers(self, stop: threading.Event) -> None:
-        """Wait until the controllers of `KINDS` can work, apart from those whose own CRD is not installed.
+        """Wait until the controllers of `KINDS` are ready, except for controllers whose CRD is not installed.
 
-        A node keeps its reports until it can connect, but never repeats one.
+        It is safe to start the server late, because a node queues its reports until it can connect. Starting too early
+        could lose reports, because a node never sends a report twice.
         """
         for controller in self._controllers():
             if controller.kind[1] in KINDS:
@@ -139,10 +148,10 @@ class EdgeLayer:
                     stop.wait(_POLL)
 
     def _wait_for_claims(self, stop: threading.Event) -> None:
-        """Give the learning jobs that are under way time to claim their nodes.
+        """Give the learning jobs that are in progress time to claim their nodes.
 
-        Sedna's manager leaves no ledger. A node delivers its queued results as soon as it connects, and they would be
-        dropped as reports on jobs that do not concern it.
+        This is needed when taking over from upstream Sedna's manager, which leaves no ledger. A node sends its queued
+        results as soon as it connects. If a job has not claimed the node by then, the job's results would be dropped.
         """
         jobs: set[Key] = set()
         for kind in ("IncrementalLearningJob", "LifelongLearningJob"):
@@ -155,7 +164,7 @@ class EdgeLayer:
                 return
 
     def _existing(self, ledger: dict[str, Record]) -> set[Key]:
-        """Return the keys of the objects that exist, of the kinds and in the namespaces that the ledger names."""
+        """Return the keys of the objects in the cluster, for each kind and namespace that appears in the ledger."""
         places = {(key.kind, key.namespace) for record in ledger.values() for key in record}
         existing = set()
         for kind in KINDS:
@@ -171,7 +180,10 @@ class EdgeLayer:
 
 @dataclass(frozen=True, slots=True)
 class _LeaderLabel:
-    """Keeps the label on the leader's pod. It checks repeatedly, because a former leader's request may arrive late."""
+    """A runnable that keeps `LEADER_LABEL` on the leader's pod only.
+
+    It checks the label periodically, because a delayed request from a former leader may still change the labels.
+    """
 
     client: Client
     pod: ObjectKey
@@ -188,9 +200,10 @@ class _LeaderLabel:
 
 
 def point_service(client: Client, pod: ObjectKey) -> None:
-    """Give `LEADER_LABEL` to `pod`, and take it from all others in its namespace. Raises the errors of the client.
+    """Add `LEADER_LABEL` to `pod`, and remove the label from all other pods in the same namespace.
 
-    A leader that was killed or cut off cannot remove its own label.
+    The new leader has to clean up, because a leader that was killed or lost its connection cannot remove its own label.
+    Raises the errors of the Kubernetes client.
     """
     pods = client.resource(POD)
     labelled = {found.key for found in pods.iterate(namespace=pod.namespace, label_selector=f"{LEADER_LABEL}=true")}

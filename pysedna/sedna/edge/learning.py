@@ -1,21 +1,27 @@
-"""What local controllers are sent about jobs that learn in rounds. Pure.
+"""Builds the `EdgeObject` that local controllers get for an incremental or lifelong learning job. Does no I/O.
 
-A local controller reads the last condition and the results of earlier stages. It keeps track of new samples in memory
-only, so it gets the number of the round and of the samples used so far, and sometimes a replay (see `EdgeObject`).
+A local controller reads the job's last condition and the results of earlier stages. It tracks new samples only in
+memory. So the manager also sends the round number and the number of samples used so far, and sometimes a replay (see
+`EdgeObject`).
 
-From its second training on, it looks up a trained model in the format of the initial Model, and panics if there is
-none. It counts trainings itself, also while the manager is away. So it is always shown one, if only the initial model.
+From its second training on, a local controller looks up a trained model that has the format of the initial Model, and
+panics if there is none. The local controller counts trainings itself, even while the manager is unreachable. So the
+manager always includes a trained model, and falls back to the initial model if nothing has been trained yet.
 
-It reads much of a job only once, so a change takes effect only if the job is deleted and sent again:
+A local controller reads many parts of a job only once. A change to such a part takes effect only when the job is
+deleted from the node and sent again:
 
-| read once | what sends the job again |
-| --- | --- |
-| the triggers, `outputDir`, and the URL, format and devices of each Model | the round starts over: a new `identity` |
-| the round, and the number of used samples | the same, or too little memory for what the job `needs` |
-| the address and the keys of the store | other `keys`, before its next step |
-| the Dataset, as a pointer | the deletion of its `dataset` |
+- After a change to the triggers, to `outputDir`, or to the URL, format or devices of a Model, the round starts over.
+  This gives the job a new `EdgeObject.identity`.
+- The round number and the number of used samples are read again after a new identity, or when the local controller has
+  less in-memory state than `EdgeObject.needs` requires.
+- A change to the address or credentials of the storage changes `EdgeObject.keys`. The job is then sent again before the
+  local controller's next step.
+- The local controller keeps a pointer to the job's Dataset, so the job is sent again after `EdgeObject.dataset` was
+  deleted from the node.
 
-After a new connection, nothing is known of what it has read, so it gets the job again before its next step.
+After a reconnect, the manager does not know what the local controller has read. So the job is sent again before the
+local controller's next step.
 """
 
 from __future__ import annotations
@@ -67,17 +73,19 @@ _IDLE = {"type": COMPLETED, "status": "True", "stage": DEPLOY}
 
 
 def hot_update_directory(job: Object) -> str:
-    """Return the directory of the node through which a local controller tells the inference worker of a new model."""
+    """Return the host directory through which a local controller tells the inference worker about a new model."""
     return f"{HOT_UPDATE_DIRECTORY}/{job.namespace}/{job.kind.lower()}/{job.name}"
 
 
 def edge_learning_job(
     job: Object, credential: Mapping[str, str] | None = None, *, decides: bool = True, initial: EdgeObject | None = None
 ) -> EdgeObject:
-    """Return what a local controller needs of a job, which must have conditions.
+    """Return the `EdgeObject` for a learning job. The job must have at least one condition.
 
-    `decides`: it is the one on the node of the Dataset, which starts the stages. All others only relay what the workers
-    on their nodes report. `credential`: the annotations and data of the job's Secret. `initial`: its initial Model.
+    :param credential: the S3 settings from the annotations and data of the job's Secret.
+    :param decides: whether the object is for the local controller on the Dataset's node, which starts the stages. All
+        other local controllers only relay the reports of the workers on their nodes.
+    :param initial: the job's initial Model.
     """
     conditions = job.to_dict()["status"]["conditions"]
     base = data_of(newest(conditions, TRAIN, WAITING))
@@ -93,15 +101,17 @@ def edge_learning_job(
             SAMPLES: str(samples),
         }
         status = {"conditions": [_with_all_fields(condition) for condition in shown]}
-        # JobConfig is the local controller's own state. It stays nil if the job cannot be set up, as on a read-only
-        # disk, and then deleting the job panics. Decoding an empty one allocates it, and leaves an existing one alone.
+        # JobConfig holds the local controller's internal state. It stays nil if the job cannot be set up, for example
+        # on a read-only disk, and the local controller then panics when the job is deleted. Sending an empty JobConfig
+        # makes Go's JSON decoder allocate the struct if it is nil, and does not change an existing struct.
         return content_of(job, spec, annotations, status=status, JobConfig={})
 
     spec = _spec(job)
     fallback = [] if initial is None else [model_reference(json.loads(initial.content)["spec"])]
     starting_point = _result(TRAIN, [*base_models(conditions), *fallback])
-    # A local controller does one hot update, and the next only after it has handled Train/Waiting, which takes the
-    # Dataset. So one that only relays gets the job again for each round (kubeedge/sedna#381).
+    # After a hot update, a local controller does not perform another until it has handled Train/Waiting, which requires
+    # the Dataset. A local controller that only relays reports does not have the Dataset, so it gets the job with a new
+    # identity in each round (kubeedge/sedna#381).
     epoch = [] if decides else [str(base.get("round", 0))]
     replay = None
     if decides and current == (EVAL, WAITING):
@@ -109,7 +119,8 @@ def edge_learning_job(
         waiting = {"type": WAITING, "status": "True", "stage": TRAIN}
         replay = content([starting_point, waiting], never_triggered, base.get("samples", 0))
     is_new = current == (TRAIN, WAITING) and not base.get("round") and not base.get("start")
-    # Sedna's manager names the directory for hot updates at all times.
+    # Upstream Sedna's manager sends the real hot-update directory in every state. So a job with hot updates needs
+    # `before_delete` in every state, or the local controller might delete that directory together with the job.
     is_hot = spec["deploySpec"].get("model", {}).get("hotUpdateEnabled")
     return EdgeObject(
         Key.of(job),
@@ -126,13 +137,15 @@ def edge_learning_job(
 
 
 def needed_memory(content: Mapping[str, Any]) -> Memory:
-    """Return the memory that a local controller must have for this report to count.
+    """Return the in-memory state that a local controller must have for this report to be accepted.
 
-    While it is cut off, it may start several trainings, each with a part of the new samples. Accepting one would lose
-    the others. It gets a waiting job again after each interruption, and then starts one training with all of them.
+    While a local controller is disconnected, it may start several trainings, each with a part of the new samples.
+    Accepting one of these Train/Ready reports would lose the samples of the other trainings. So they are all ignored.
+    After each reconnect, a waiting job is sent again, and the local controller starts one training with all samples.
 
-    Its decision on a deployment is repeated too. With a job from Sedna's manager, it copies the model to a path in its
-    own container, and reports success. The report of a hot update is the worker's, and has an output.
+    The local controller must also repeat its decision on a deployment after a reconnect. If it got the job from
+    upstream Sedna's manager, it copies the model to a path inside its own container and still reports success. This
+    rule does not apply to the report of a hot update, which comes from the worker and is recognized by its output.
     """
     if content.get("phase") == DEPLOY and content.get("output") is None:
         return Memory.REPLAYED
@@ -140,7 +153,7 @@ def needed_memory(content: Mapping[str, Any]) -> Memory:
 
 
 def _visible_conditions(job: Object, conditions: Sequence[Condition], starting_point: Condition) -> list[Condition]:
-    """The last condition, after the results that a local controller looks up in its stage."""
+    """Return the conditions to send: the earlier results that the current stage needs, then the last condition."""
     stage, _ = state(conditions)
     if stage == TRAIN:
         return [starting_point, conditions[-1]]
@@ -152,13 +165,17 @@ def _visible_conditions(job: Object, conditions: Sequence[Condition], starting_p
 
 
 def _result(stage: str, models: Sequence[Mapping[str, Any]]) -> Condition:
-    """No models are null: in any state of Deploy, a lifelong job takes the first one of a list, also if it is empty."""
+    """Return a Completed condition for a stage, with `models` as its output.
+
+    An empty list is sent as null. In every state of the Deploy stage, the local controller of a lifelong job reads the
+    first element of a non-null list without checking whether the list is empty.
+    """
     data = {"output": {"models": models or None}}
     return {"type": COMPLETED, "status": "True", "stage": stage, "data": to_json(data)}
 
 
 def _progress(conditions: Sequence[Condition], base: Mapping[str, Any]) -> tuple[int, int]:
-    """The number of the round, and of the samples that are in use."""
+    """Return the round number and the number of samples that have been used so far."""
     rounds, samples = base.get("round", 0), base.get("samples", 0)
     if state(conditions) == (TRAIN, WAITING):
         return rounds, samples
@@ -167,9 +184,11 @@ def _progress(conditions: Sequence[Condition], base: Mapping[str, Any]) -> tuple
 
 
 def _hot_update_file(job: Object, shown: tuple[str, str]) -> str:
-    """The file for the inference worker. The local controller deletes its directory together with the job.
+    """Return the path of the file through which the local controller announces a new model to the inference worker.
 
-    So at all other times, and before the job is replaced, it is one in a directory that does not exist.
+    When a job is deleted from the node, the local controller also deletes the directory of this file. So the real path
+    is returned only during a hot update (Deploy/Running). In all other states, including the `before_delete` state, the
+    path is in a directory that does not exist.
     """
     return (
         f"{hot_update_directory(job)}/{HOT_UPDATE_FILE}"
@@ -179,7 +198,11 @@ def _hot_update_file(job: Object, shown: tuple[str, str]) -> str:
 
 
 def _spec(job: Object) -> dict[str, Any]:
-    """The spec, with an index for the metric of the trigger. A metric is a list, and a list never exceeds a number."""
+    """Return a copy of the job's spec in which the metric of the deploy trigger has an index.
+
+    A metric is a list. Without an index, the local controller would compare the whole list with the threshold, and the
+    list would never count as greater.
+    """
     spec: dict[str, Any] = copy.deepcopy(job.to_dict()["spec"])
     condition = (spec["deploySpec"].get("trigger") or {}).get("condition")
     if condition is not None:
@@ -188,7 +211,7 @@ def _spec(job: Object) -> dict[str, Any]:
 
 
 def _with_scores(models: Sequence[Mapping[str, Any]], job: Object) -> list[dict[str, Any]]:
-    """The models of an evaluation. Those of an incremental job have only the number to compare."""
+    """Return the evaluated models with their metrics. For an incremental job, keep only the number to compare."""
     if job.kind != "IncrementalLearningJob":
         return [{**model_reference(model), "metrics": model.get("metrics")} for model in models]
     trigger = job["spec"]["deploySpec"]["trigger"]["condition"]["metric"]
@@ -197,9 +220,10 @@ def _with_scores(models: Sequence[Mapping[str, Any]], job: Object) -> list[dict[
 
 
 def _with_all_fields(condition: Condition) -> dict[str, Any]:
-    """A condition with every field, because local controllers keep the old value of a missing one.
+    """Return a condition with every field set, because local controllers keep the old value of a missing field.
 
-    What the job waits for does not concern them, and each change of it would be another frame.
+    The reason and its message, which say what the job is waiting for, are cleared. Local controllers do not need them,
+    and each change to them would cause another frame to be sent.
     """
     if condition.get("reason"):
         condition = {**condition, "reason": "", "message": ""}

@@ -1,6 +1,7 @@
-"""`Ledger`: remembers which objects each node may have, in one ConfigMap per node.
+"""`Ledger`: records which objects may exist on each edge node, in one ConfigMap per node.
 
-The next manager needs it to delete objects from nodes when the jobs were deleted while no manager ran.
+If a job is deleted while no manager is running, its objects stay on the nodes. The next manager reads the ledger to
+find those objects and delete them from the nodes.
 """
 
 from __future__ import annotations
@@ -16,11 +17,11 @@ from pysedna.sedna.edge.objects import Key
 _log = logging.getLogger(__name__)
 
 LABEL = "sedna.io/edge-ledger"
-TIMEOUT = 5.0  # seconds for a write, so that a manager can stop while the API server does not answer
+TIMEOUT = 5.0  # seconds per write, so that an unresponsive API server cannot block the manager's shutdown
 
 
 class Ledger:
-    """The records in one namespace. The methods block, and raise the errors of the client."""
+    """The ledger ConfigMaps in one namespace. The methods block, and raise the errors of the Kubernetes client."""
 
     def __init__(self, client: Client, namespace: str) -> None:
         self._maps = client.resource("v1", "ConfigMap")
@@ -39,7 +40,7 @@ class Ledger:
         return records
 
     def save(self, node: str, record: Record) -> None:
-        """Write the record of a node. `Shares` keeps it within the size of a ConfigMap."""
+        """Write the record of a node. `Shares` ensures that a record fits into a ConfigMap."""
         objects = {str(key): identity for key, identity in sorted(record.items())}
         data = {"node": node, "objects": json.dumps(objects)}
         key = ObjectKey(self._namespace, _name(node))

@@ -1,10 +1,10 @@
-"""The locations that jobs may use on a node, and those that a local controller can open. Pure.
+"""Checks which host paths jobs may use, and which paths and URLs a local controller can open. Does no I/O.
 
-A local controller ignores a URL that Go's `url.Parse` rejects or that has a scheme other than s3. It panics, again at
-each start, on an s3 URL without keys, and on a directory that `stat` fails on for any other reason than that it is
-missing.
+A local controller ignores a URL that Go's `url.Parse` rejects or that has a scheme other than s3. It panics on an s3
+URL without credentials, and on a directory for which `stat` fails with any error other than "not found". The panic
+recurs every time the local controller restarts.
 
-Only the text of a path is checked: the manager cannot see the symbolic links of a node.
+Only the text of a path is checked, because the manager cannot see the symbolic links on a node.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ SYSTEM_DIRECTORIES = (
     *("/proc", "/root", "/run", "/sbin", "/sys", "/usr", "/var"),
     *("/nix", "/ostree", "/snap", "/sysroot"),  # where some distributions keep the system
     *("/opt/bin", "/opt/cni", "/opt/containerd", "/opt/nri", "/srv/kubernetes"),
-    "/rootfs",  # where a local controller sees the root of its node
+    "/rootfs",  # where the node's root file system is mounted in the local controller's container
 )
 _SYSTEM = tuple(PurePosixPath(directory).parts for directory in SYSTEM_DIRECTORIES)
 _SCHEME = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*:")
@@ -32,10 +32,10 @@ _UNPARSABLE = re.compile(r"[\x00-\x1f\x7f]|%(?![0-9A-Fa-f]{2})")
 @checked
 @dataclass(frozen=True, slots=True)
 class HostPaths:
-    """The paths of nodes that an operator allows.
+    """The host paths that the cluster administrator allows jobs to use on nodes.
 
-    :param allowed: absolute paths, each with everything below it. A path above a system directory does not include
-        that directory: `/` allows `/data`, but neither `/etc/ssl` nor `/` itself. List `/etc/ssl` to allow it
+    :param allowed: absolute paths. Each entry also allows everything below it, except for system directories. For
+        example, `/` allows `/data`, but neither `/etc/ssl` nor `/` itself. To allow `/etc/ssl`, list it explicitly
     :raises ValueError: if a path is relative or contains `..`
     """
 
@@ -47,9 +47,9 @@ class HostPaths:
                 raise ValueError(f"expected an absolute path without '..', got {path!r}")
 
     def check(self, path: str) -> str | None:
-        """Return why jobs may not use this path of a node, or None if they may.
+        """Return why jobs may not use this host path, or None if they may.
 
-        :param path: a file or directory. A relative path, or one with `..`, is refused.
+        :param path: a file or directory. A path that is relative or contains `..` is rejected.
         """
         subject = f"host path {redact_url(path)!r}"
         if not _is_plain(path):
@@ -67,7 +67,9 @@ class HostPaths:
         return None
 
     def check_url(self, url: str) -> str | None:
-        """Like `check`, for a URL that a local controller opens. A URL with a scheme is not a path of the node.
+        """Return why jobs may not use this URL, or None if they may.
+
+        A URL without a scheme is a host path, and is passed to `check`. A URL with a scheme is always allowed.
 
         :param url: the `spec.url` of a Model or Dataset.
         """
@@ -92,7 +94,7 @@ DEFAULT_HOST_PATHS = HostPaths()
 def check_location(url: str, credential_name: str | None) -> str | None:
     """Return why a local controller cannot open a URL, or None if it can.
 
-    :param credential_name: the Secret that it would use for this URL.
+    :param credential_name: the name of the Secret with the credentials for this URL, if any.
     """
     shown = f"{redact_url(url)!r:.200}"
     is_s3 = url.lower().startswith("s3://")

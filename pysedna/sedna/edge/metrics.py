@@ -12,7 +12,11 @@ from pysedna.sedna.edge.claims import NodeStatus
 
 
 class EdgeMetrics(Collector):
-    """The metrics of one layer. `nodes` and `reports` return the present state."""
+    """The metrics of one `EdgeLayer`.
+
+    :param nodes: returns the current status of each node.
+    :param reports: returns the current number of objects whose reports have yet to be written.
+    """
 
     def __init__(
         self, registry: CollectorRegistry, nodes: Callable[[], Mapping[str, NodeStatus]], reports: Callable[[], int]

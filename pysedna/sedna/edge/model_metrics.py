@@ -1,8 +1,9 @@
-"""The metrics that workers report of a model: how they are stored, and how a deploy trigger judges them. Pure.
+"""Converts the model metrics that workers report, for the status and for deploy triggers. Does no I/O.
 
-A local controller compares one element of one metric. It accepts only lists of numbers, and crashes if the deployed
-model has fewer of them than the new one. So it is shown only the number to compare: the mean over all classes, or the
-element that the trigger names.
+To evaluate a deploy trigger, a local controller compares one element of one metric. It accepts only lists of numbers,
+and crashes if the deployed model's list is shorter than the new model's list. So the manager sends a list that contains
+only the number to compare. That number is the element at the trigger's index, or the mean over all classes if the
+trigger has no index.
 """
 
 from __future__ import annotations
@@ -13,14 +14,14 @@ from collections.abc import Mapping
 from statistics import fmean
 from typing import Any
 
-MAX_METRICS = 100  # in the status of one object
-MAX_METRIC_LENGTH = 2048  # characters of a name and its value
-_LARGEST = 1e300  # sums and differences stay finite
+MAX_METRICS = 100  # maximum number of metrics in the status of one object
+MAX_METRIC_LENGTH = 2048  # maximum combined length of a metric's name and value, in characters
+_LARGEST = 1e300  # numbers must be smaller than this, so that their sums and differences stay finite
 _TRIGGER = re.compile(r"(?P<name>.*?)(?P<delta>_delta)?\s*(\[(?P<index>\d{1,9})\])?", re.DOTALL)
 
 
 def status_metrics(metrics: Any) -> list[dict[str, str]]:
-    """Return reported metrics as `status.metrics`, sorted by name. Those that exceed the limits are left out."""
+    """Convert reported metrics to `status.metrics` entries, sorted by name. Omit metrics that exceed the limits."""
     items = sorted(metrics.items()) if isinstance(metrics, Mapping) else []
     texts = [(key, value if isinstance(value, str) else json.dumps(value)) for key, value in items if key]
     return [
@@ -41,7 +42,7 @@ def metric_name(trigger: str) -> str:
 
 
 def score(model: Mapping[str, Any], trigger: str) -> float | None:
-    """Return the number by which a trigger judges a model, or None if the model has no such metric.
+    """Return the value of a model's metric that a deploy trigger compares, or None if the model has no such metric.
 
     :param model: a model in the result of an evaluation. A metric is a number, or a list with one number per class.
     :param trigger: `deploySpec.trigger.condition.metric`.
@@ -55,13 +56,13 @@ def score(model: Mapping[str, Any], trigger: str) -> float | None:
 
 
 def edge_trigger(trigger: str) -> str:
-    """Return the trigger with which a local controller judges `edge_metrics`."""
+    """Return the trigger metric to send to a local controller. It selects the single number from `edge_metrics`."""
     parts = _parse(trigger)
     return f"{parts['name']}{parts['delta'] or ''}[0]"
 
 
 def edge_metrics(model: Mapping[str, Any], trigger: str) -> dict[str, list[float]] | None:
-    """Return the metrics of a model for a local controller, or None if the trigger cannot judge the model."""
+    """Return a model's metrics to send to a local controller, or None if the model lacks the trigger's metric."""
     value = score(model, trigger)
     return None if value is None else {metric_name(trigger): [value]}
 

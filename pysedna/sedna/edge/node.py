@@ -1,23 +1,27 @@
-"""`EdgeNode`: what a node should have, what was sent to its local controller, and what to send next. Pure.
+"""`EdgeNode`: tracks the desired and the delivered objects of a node, and decides what to send next. Does no I/O.
 
-The protocol has no acknowledgements, but a local controller answers a WebSocket ping only after it has read the frames
-before it. So frames are sent one at a time, each followed by a ping. To have read a frame is not to have handled it: a
-local controller handles frames concurrently, and crashes if there are many at once. Hence the pauses:
+The protocol has no acknowledgements, but a local controller answers a WebSocket ping only after it has read all earlier
+frames. So frames are sent one at a time, each followed by a ping. The pong shows only that the frame was read, not that
+it was handled. A local controller handles frames concurrently, and crashes if it gets many at once. The manager
+therefore uses these delays, in seconds:
 
-- GAP after each frame;
-- SETTLE between two frames about the same object. Without it the later one may be handled first;
-- REPEAT: after this time, the last frame about an object is sent once more, in case the local controller was restarted
-  before it had written the change to its disk. A report about the object makes this unnecessary. A delete is done only
-  after it was repeated, because nothing else would repeat it;
-- REPLAY: the time that a local controller gets to collect samples again (see `EdgeObject`).
+- GAP is the pause after each frame.
+- SETTLE is the pause between two frames about the same object. Without this pause, the local controller might handle
+  the second frame before the first.
+- REPEAT is the time after which the last frame about an object is sent once more, in case the local controller was
+  restarted before it had written the change to disk. An insert is not repeated if the node has reported on the object
+  in the meantime. A delete counts as done only after it was repeated, because nothing else would send it again.
+- REPLAY is the time that a local controller gets to collect samples again after a replay (see `EdgeObject`).
 
-A new connection may lead to a local controller that has restarted and knows nothing, so everything is sent again.
+When a node reconnects, its local controller may have restarted and lost its state, so all objects are sent again.
 
-Before an object is sent for the first time, the ledger must say so (`Save`). Otherwise the object would be left behind
-on the node if the job was deleted while another manager took over. An object waits if its namespace has no
-room in the ledger (see `Shares`). Namespaces take turns, so one that has many changes does not delay the others.
+Before an object is sent for the first time, it must be recorded in the ledger (see `Save`). Otherwise the object would
+be left behind on the node if its job was deleted during a change of leaders. An object is held back while its namespace
+has no room in the ledger (see `Shares`). Namespaces are served in turn, so that a namespace with many changes does not
+delay the other namespaces.
 
-New credentials are sent only after the node's identity was checked again, because they may replace stolen ones.
+New storage credentials are sent only after the node has been authenticated again. The credentials may have been rotated
+because they were stolen, and a node whose access was revoked must not receive the replacements.
 """
 
 from __future__ import annotations
@@ -37,12 +41,12 @@ REPEAT = 30.0
 REPLAY = 25.0
 
 Record: TypeAlias = dict[Key, str]
-"""The objects that a node may have, with their identities. The ledger keeps it for the next manager."""
+"""A node's entry in the ledger. It maps each object that may exist on the node to its `EdgeObject.identity`."""
 
 
 @dataclass(frozen=True, slots=True)
 class Send:
-    """Send this frame and a ping. Call `acknowledge` when the pong has arrived."""
+    """An instruction to send a frame, followed by a ping. Call `acknowledge` when the pong has arrived."""
 
     operation: Operation
     key: Key
@@ -51,25 +55,30 @@ class Send:
 
 @dataclass(frozen=True, slots=True)
 class Save:
-    """Write this record to the ledger. Call `on_saved` when it is written, or else `on_save_failed`."""
+    """An instruction to write a record to the ledger. Call `on_saved` on success, and `on_save_failed` on failure."""
 
     record: Record
 
 
 @dataclass(frozen=True, slots=True)
 class Wait:
-    """Ask again after `seconds`, or earlier if the node's state changes. None: only if it changes."""
+    """An instruction to call `next` again after `seconds`, or earlier if the node's state changes.
+
+    If `seconds` is None, wait until the state changes.
+    """
 
     seconds: float | None
 
 
 @dataclass(frozen=True, slots=True)
 class _Delivery:
-    """What was sent to the local controller about an object.
+    """The state of one object as it was last sent to the local controller.
 
-    `content` is None if nothing was sent on this connection. `since` is the time at which it had read the content,
-    `repeat` the time at which to repeat it. `keys` are those of the first insert, None if that may have been sent on
-    an earlier connection.
+    :param content: the JSON that was sent last, or None if nothing was sent on this connection.
+    :param since: the time at which the local controller acknowledged `content`.
+    :param repeat: the time at which the last frame should be sent once more.
+    :param keys: the `EdgeObject.keys` of the insert that created the object on the node, or None if that insert may
+        have been sent on an earlier connection.
     """
 
     identity: str
@@ -87,9 +96,11 @@ _RANKS = {"dataset": 0, "model": 1}
 
 @dataclass(frozen=True, slots=True)
 class _Task:
-    """A frame that is due at a time. `repeats`: the same frame was sent before.
+    """A frame that should be sent at the time `due`.
 
-    `removes`: the frame deletes an object, or prepares that.
+    :param repeats: whether the same frame was sent before.
+    :param removes: whether the frame deletes an object, or carries the `EdgeObject.before_delete` state ahead of a
+        delete.
     """
 
     due: float
@@ -99,9 +110,10 @@ class _Task:
 
     @property
     def order(self) -> tuple[bool, bool, int, Key]:
-        """Deletes first, then Datasets, Models and jobs. Repetitions can wait.
+        """The sort key: deletes come first, then inserts of Datasets, Models and jobs, and repeated frames last.
 
-        Deletes have the opposite order, so that no job is without its Dataset.
+        Objects are deleted in the reverse order (jobs, Models, Datasets), so that a job is never left without its
+        Dataset.
         """
         rank = _RANKS.get(self.send.key.kind, 2)
         return self.repeats, not self.removes, -rank if self.removes else rank, self.send.key
@@ -109,7 +121,7 @@ class _Task:
 
 @dataclass(frozen=True, slots=True)
 class _Failure:
-    """A record that could not be written, and the time at which to try it again."""
+    """A record that could not be written to the ledger, and the time at which to retry the write."""
 
     record: Record
     reason: str
@@ -121,7 +133,7 @@ class EdgeNode:
 
     def __init__(self) -> None:
         self.connected = False
-        self._wanted: dict[Key, EdgeObject] = {}
+        self._desired: dict[Key, EdgeObject] = {}
         self._deliveries: dict[Key, _Delivery] = {}
         self._open: set[Key] = set()  # keys that may need a frame, now or later
         self._undecided: set[Key] = set()
@@ -132,48 +144,52 @@ class EdgeNode:
         self._failure: _Failure | None = None
         self._shares = Shares()
         self._claimed_with: dict[Key, frozenset[Key]] = {}
-        self._served: dict[str, float] = {}  # by namespace: the time of its last frame
-        self._keys_since: dict[Key, float] = {}  # when the credentials of a wanted object changed
+        self._served: dict[str, float] = {}  # when the last frame for each namespace was sent
+        self._keys_since: dict[Key, float] = {}  # when the credentials of each desired object last changed
         self._checked = math.inf
 
     def restore(self, record: Mapping[Key, str]) -> None:
-        """Take over what the ledger says of the time before this manager. Call it before the first `connect`.
+        """Load the ledger record that the previous manager left. Call this method before the first `connect`.
 
-        Objects that nothing claims stay on the node until `release` is called for them.
+        Recorded objects that no controller has claimed stay on the node until `release` is called for them.
         """
         self._saved = dict(record)
         self._deliveries = {key: _Delivery(identity) for key, identity in record.items()}
-        self._undecided = record.keys() - self._wanted.keys()
+        self._undecided = record.keys() - self._desired.keys()
         self._shares = Shares(record)
-        for key in self._wanted:
+        for key in self._desired:
             self._shares.request(key)
 
     def release(self, key: Key) -> None:
-        """Delete this object of an earlier manager, unless it is wanted."""
+        """Allow an object that the previous manager sent to be deleted from the node, unless it is still desired."""
         self._undecided.discard(key)
         self._open.add(key)
 
     def want(self, key: Key, obj: EdgeObject | None, now: float, claimed_with: frozenset[Key] = frozenset()) -> None:
-        """Set what the node should have under this key; None for nothing. It needs the objects in `claimed_with`."""
-        before = self._wanted.get(key)
+        """Set the desired state of an object on the node.
+
+        :param obj: the desired object, or None if the node should not have an object with this key.
+        :param claimed_with: the keys of the objects that `obj` depends on, such as the Dataset and Models of a job.
+        """
+        before = self._desired.get(key)
         if obj is None or not obj.secret:
             self._keys_since.pop(key, None)
         elif before is None or not obj.has_keys_of(before):
             self._keys_since[key] = now
         if obj is None:
-            self._wanted.pop(key, None)
+            self._desired.pop(key, None)
             self._claimed_with.pop(key, None)
             if key not in self._deliveries:
                 self._close(key)
                 return
         else:
-            self._wanted[key], self._claimed_with[key] = obj, claimed_with
+            self._desired[key], self._claimed_with[key] = obj, claimed_with
             self._undecided.discard(key)
             self._shares.request(key)
         self._open.add(key)
 
     def withheld(self, key: Key) -> str | None:
-        """Return why a wanted object cannot be sent, if the reason is the ledger."""
+        """Return why the ledger prevents a desired object from being sent, or None if it does not."""
         if self._shares.is_waiting(key):
             return (
                 f"namespace {key.namespace} has used up its share of the node's ledger; delete unused Datasets or jobs"
@@ -183,58 +199,63 @@ class EdgeNode:
         return None
 
     def on_checked(self, at: float) -> None:
-        """The identity of the connected client was valid at this time."""
+        """Record that the connected client was successfully authenticated at the time `at`."""
         self._checked = at
 
     def unchecked_since(self) -> float | None:
-        """Return when the oldest credentials changed that wait for a check; None if there are none."""
+        """Return since when changed credentials have been waiting for the node to be authenticated again, or None."""
         return min((since for since in self._keys_since.values() if since > self._checked), default=None)
 
     def wants(self, key: Key) -> bool:
         """Return whether the node should have this object, and so may report on it.
 
-        This includes what an earlier manager sent until it is decided: a node reports as soon as it is connected again.
-        Until the node receives a new identity, its reports are about the old one.
+        Objects that the previous manager sent also count until they are claimed or released, because a node sends its
+        reports as soon as it reconnects. If an object's identity has changed, the result is False until the new
+        identity is sent, because the node's reports are still about the old object.
         """
-        wanted, delivery = self._wanted.get(key), self._deliveries.get(key)
-        if wanted is None:
+        desired, delivery = self._desired.get(key), self._deliveries.get(key)
+        if desired is None:
             return key in self._undecided
-        return not self._shares.is_waiting(key) if delivery is None else delivery.identity == wanted.identity
+        return not self._shares.is_waiting(key) if delivery is None else delivery.identity == desired.identity
 
     def memory(self, key: Key) -> Memory:
-        """Return how much the local controller is known to remember of an object."""
+        """Return how much in-memory state the local controller is known to have for an object (see `Memory`)."""
         delivery = self._deliveries.get(key)
         return Memory.UNKNOWN if delivery is None or delivery.deleted else delivery.memory
 
     def delivered_since(self, key: Key) -> float | None:
-        """Return since when the local controller has known what it should about an object; None if it may not."""
-        wanted, delivery = self._wanted.get(key), self._deliveries.get(key)
+        """Return when the local controller received the desired content of an object; None if that is not confirmed."""
+        desired, delivery = self._desired.get(key), self._deliveries.get(key)
         if (
             not self.connected
-            or wanted is None
+            or desired is None
             or delivery is None
             or delivery.deleted
-            or delivery.content != wanted.content
+            or delivery.content != desired.content
         ):
             return None
         return delivery.since
 
     def connect(self, now: float) -> None:
-        """A connection has begun. The local controller may have forgotten everything, or just been sent an object."""
+        """Record a new connection, and schedule all objects to be sent again.
+
+        The local controller may have lost its state. It may also have received a frame just before it reconnected, so
+        the first frame about each object that was sent earlier is delayed by SETTLE.
+        """
         self.connected, self._in_flight, self._quiet_until = True, None, now + GAP
         self._deliveries = {
             key: _Delivery(delivery.identity, not_before=now + SETTLE) for key, delivery in self._deliveries.items()
         }
-        self._open = self._wanted.keys() | self._deliveries.keys()
+        self._open = self._desired.keys() | self._deliveries.keys()
         if self._failure is not None:
             self._failure = replace(self._failure, retry=now)
 
     def disconnect(self) -> None:
-        """The connection has ended. It is unknown whether the last frame arrived."""
+        """Record that the connection has ended. An unacknowledged frame may or may not have arrived."""
         self.connected, self._in_flight = False, None
 
     def next(self, now: float) -> Send | Save | Wait:
-        """Return what to do now. Until `Send` is acknowledged, the answer is to wait."""
+        """Return the next action. After a `Send`, this method returns `Wait` until `acknowledge` is called."""
         if not self.connected or self._in_flight is not None:
             return Wait(None)
         if now < self._quiet_until:
@@ -261,14 +282,14 @@ class EdgeNode:
         return task.send
 
     def acknowledge(self, now: float) -> None:
-        """The local controller has read the frame that was sent last."""
+        """Record that the local controller has read the frame that was sent last."""
         if self._in_flight is None:
             return
         task, self._in_flight = self._in_flight, None
         self._quiet_until = now + GAP
-        key, wanted = task.send.key, self._wanted.get(task.send.key)
+        key, desired = task.send.key, self._desired.get(task.send.key)
         inserted = task.send.operation == "insert"
-        replays = inserted and wanted is not None and task.send.content == wanted.replay
+        replays = inserted and desired is not None and task.send.content == desired.replay
         delivery = self._deliveries[key]
         self._deliveries[key] = replace(
             delivery,
@@ -282,23 +303,26 @@ class EdgeNode:
             self._lose_samples(key)
 
     def on_report(self, key: Key) -> None:
-        """The local controller reported on an object, so it has handled the last frame about it."""
+        """Record a report on an object. The report shows that the last insert was handled and need not be repeated."""
         delivery = self._deliveries.get(key)
         if delivery is not None and not delivery.deleted:
             self._deliveries[key] = replace(delivery, repeat=None)
 
     def on_saved(self, record: Record) -> None:
-        """The ledger has this record."""
+        """Note that `record` was written to the ledger."""
         self._saved, self._saving, self._failure = record, False, None
 
     def on_save_failed(self, record: Record, reason: str, retry: float) -> None:
-        """The record may not have been written. It is not tried again before `retry`, unless the node reconnects."""
+        """Note that writing `record` to the ledger failed, although the write may still have been applied.
+
+        The same record is not written again before the time `retry`, unless the node reconnects.
+        """
         self._saving, self._failure = False, _Failure(record, reason, retry)
 
     @property
     def is_empty(self) -> bool:
-        """Whether this state can be dropped: the node is away, and neither has nor should have anything."""
-        return not (self.connected or self._wanted or self._deliveries or self._saved or self._saving)
+        """Whether this state can be dropped, because the node is disconnected and has no desired or sent objects."""
+        return not (self.connected or self._desired or self._deliveries or self._saved or self._saving)
 
     @property
     def outstanding(self) -> int:
@@ -307,16 +331,17 @@ class EdgeNode:
         return self._shares.waiting + sum(1 for _ in changes)
 
     def _tasks(self, now: float) -> list[_Task]:
-        """Return the next frame about each object, except those about jobs while Datasets or Models are missing.
+        """Return the next frame for each object, but hold back jobs while Datasets or Models have yet to be sent.
 
-        A local controller looks for them only once: when it first sees the job.
+        A local controller looks up a job's Dataset and Models only once, when it first sees the job.
         """
         tasks = [task for key in list(self._open) if (task := self._task(key, now)) is not None]
         if not tasks:
             self._served.clear()
         keys = (task.send.key for task in tasks if not task.repeats)
-        missing = {key for key in keys if key.kind in _RANKS and key in self._wanted}
-        # What the ledger lacks may never be sent, so it holds back only the jobs that need it.
+        missing = {key for key in keys if key.kind in _RANKS and key in self._desired}
+        # Normally, an unsent Dataset or Model holds back all jobs in its namespace. If writing it to the ledger has
+        # failed, it may never be sent, so it holds back only the jobs that depend on it.
         early = {key.namespace for key in missing if self._failure is None or key in self._saved}
 
         def is_early(key: Key) -> bool:
@@ -328,23 +353,24 @@ class EdgeNode:
         return [task for task in tasks if task.send.key.kind in _RANKS or task.removes or not is_early(task.send.key)]
 
     def _is_unrecorded(self, task: _Task) -> bool:
-        """Whether the ledger must be written before this frame is sent."""
+        """Return whether the ledger must be written before this frame is sent."""
         if task.send.operation != "insert" or task.repeats:
             return False
         return self._saved.get(task.send.key) != self._after_insert(task.send).identity
 
     def _task(self, key: Key, now: float) -> _Task | None:
-        """Return the next frame about an object. If there is none, close the key."""
+        """Return the next frame for an object. If no frame is needed, remove the key from `_open` and return None."""
         if self._shares.is_waiting(key):
             self._open.discard(key)
             return None
-        if (wanted := self._wanted.get(key)) is not None and wanted.may_exist:
-            self._deliveries.setdefault(key, _Delivery(wanted.identity))
+        if (desired := self._desired.get(key)) is not None and desired.may_exist:
+            self._deliveries.setdefault(key, _Delivery(desired.identity))
         delivery, change = self._deliveries.get(key), self._change(key)
         if change is not None:
             if change.operation == "insert" and self._keys_since.get(key, -math.inf) > self._checked:
                 return _Task(math.inf, change)
-            # `before_delete` is not a removal: a local controller that may have restarted needs the Models first.
+            # Frames that belong to a removal are sent first. But if nothing was sent on this connection yet, the local
+            # controller may have restarted and needs the Models first, so `before_delete` counts as an ordinary insert.
             parts = delivery is not None and delivery.content is not None and self._is_outdated(key)
             removes = change.operation == "delete" or parts
             return _Task(delivery.not_before if delivery else 0.0, change, removes=removes)
@@ -352,54 +378,62 @@ class EdgeNode:
             again = Send("delete", key) if delivery.deleted else Send("insert", key, delivery.content or b"{}")
             return _Task(delivery.repeat, again, repeats=True, removes=delivery.deleted)
         if delivery is not None and delivery.deleted:
-            if now < delivery.not_before:  # to be remembered until then, in case the object comes back
+            if now < delivery.not_before:  # keep the entry, so that a re-created object still waits for SETTLE
                 return _Task(delivery.not_before, Send("delete", key), repeats=True, removes=True)
             del self._deliveries[key]
         self._close(key)
         return None
 
     def _close(self, key: Key) -> None:
-        """Note that an object needs no frame. If it is gone, others may take its place in the ledger."""
+        """Note that an object needs no more frames. If the object is gone, free its ledger space for other objects."""
         self._open.discard(key)
-        if key not in self._wanted and key not in self._deliveries:
+        if key not in self._desired and key not in self._deliveries:
             self._open.update(self._shares.release(key))
 
     def _change(self, key: Key) -> Send | None:
-        """Return the frame that brings the local controller closer to what it should have."""
-        wanted, delivery = self._wanted.get(key), self._deliveries.get(key)
-        if wanted is None:
+        """Return the next frame that moves an object toward its desired state, or None if no change is needed."""
+        desired, delivery = self._desired.get(key), self._deliveries.get(key)
+        if desired is None:
             return None if delivery is None or delivery.deleted or key in self._undecided else Send("delete", key)
         if delivery is None or delivery.deleted:
-            return Send("insert", key, wanted.replay or wanted.content)
+            return Send("insert", key, desired.replay or desired.content)
         if self._is_outdated(key):
-            if wanted.before_delete is None or wanted.before_delete == delivery.content:
+            if desired.before_delete is None or desired.before_delete == delivery.content:
                 return Send("delete", key)
-            return Send("insert", key, wanted.before_delete)
-        return None if delivery.content == wanted.content else Send("insert", key, wanted.content)
+            return Send("insert", key, desired.before_delete)
+        return None if delivery.content == desired.content else Send("insert", key, desired.content)
 
     def _is_outdated(self, key: Key) -> bool:
-        """Whether the object on the node must be deleted before the wanted one is sent."""
-        wanted, delivery = self._wanted.get(key), self._deliveries.get(key)
-        if wanted is None or delivery is None or delivery.deleted:
+        """Return whether the object on the node must be deleted before its desired state is sent."""
+        desired, delivery = self._desired.get(key), self._deliveries.get(key)
+        if desired is None or delivery is None or delivery.deleted:
             return False
-        memory = delivery.memory if delivery.keys in (None, wanted.keys) else Memory.UNKNOWN
-        return delivery.identity != wanted.identity or memory < wanted.needs
+        memory = delivery.memory if delivery.keys in (None, desired.keys) else Memory.UNKNOWN
+        return delivery.identity != desired.identity or memory < desired.needs
 
     def _lose_samples(self, dataset: Key) -> None:
-        """The jobs of a deleted Dataset do not notice when it comes back."""
-        for key, wanted in self._wanted.items():
-            if wanted.dataset == dataset and key in self._deliveries:
+        """Mark the jobs that use a deleted Dataset as having lost their in-memory state.
+
+        In the local controller, a job keeps its pointer to the deleted Dataset, and gets no samples from a Dataset that
+        is created again.
+        """
+        for key, desired in self._desired.items():
+            if desired.dataset == dataset and key in self._deliveries:
                 self._deliveries[key] = replace(self._deliveries[key], memory=Memory.UNKNOWN)
                 self._open.add(key)
 
     def _after_insert(self, send: Send) -> _Delivery:
-        wanted, delivery = self._wanted[send.key], self._deliveries.get(send.key)
+        desired, delivery = self._desired[send.key], self._deliveries.get(send.key)
         if delivery is not None and not delivery.deleted:
             return replace(delivery, content=send.content, since=None)
-        return _Delivery(wanted.identity, send.content, wanted.needs, keys=wanted.keys)
+        return _Delivery(desired.identity, send.content, desired.needs, keys=desired.keys)
 
     def _save(self, record: Record) -> Save:
-        """Until the write has succeeded, the ledger is only known to have what is in both records."""
+        """Return the instruction to write `record` to the ledger.
+
+        Until the write succeeds, the ledger may hold either the old or the new record. So only the entries that are in
+        both records count as saved.
+        """
         self._saved = {key: identity for key, identity in self._saved.items() if record.get(key) == identity}
         self._saving = True
         return Save(record)

@@ -1,13 +1,15 @@
-"""What a local controller is sent about an object: `EdgeObject`.
+"""`EdgeObject`: the form in which a job, Model or Dataset is sent to a local controller.
 
 A local controller decodes each insert on top of the object that it already has, so a missing field keeps its old value.
-Some changes take effect only if the object is deleted first: those change its `identity`.
+Some changes take effect only if the object is first deleted from the node. Such changes give the `EdgeObject` a new
+`identity`.
 
-Annotations of users are never sent. The local controller acts on some of them: with a learning job it deletes the
-directory that the annotation `sedna.io/model-hot-update-config` names.
+User annotations are never sent, because the local controller acts on some annotations. For example, when a learning job
+is deleted, the local controller deletes the directory given by the annotation `sedna.io/model-hot-update-config`.
 
-Nor are pod templates. It has no use for them, they may hold secrets of workers on other nodes, and after one mistake in
-a template, such as the quantity "2GB", it never starts the job.
+Pod templates are not sent either. The local controller does not use them, and they may contain secrets of workers on
+other nodes. Also, a single mistake in a template, such as the invalid quantity "2GB", would keep the local controller
+from ever starting the job.
 """
 
 from __future__ import annotations
@@ -23,7 +25,8 @@ from typing import Any, NamedTuple
 from informers import Object
 
 CREDENTIAL = "sedna.io/credential"
-_CREDENTIALS = re.compile(rb'"%b":"(?:[^"\\]|\\.)*"' % re.escape(CREDENTIAL).encode())  # as `to_json` writes it
+# Matches the credential annotation in the compact JSON that `to_json` produces.
+_CREDENTIALS = re.compile(rb'"%b":"(?:[^"\\]|\\.)*"' % re.escape(CREDENTIAL).encode())
 
 
 class Key(NamedTuple):
@@ -46,37 +49,41 @@ class Key(NamedTuple):
 
 
 class Memory(IntEnum):
-    """How much a local controller knows about an object beyond what it was sent, such as which samples are new.
+    """How much in-memory state a local controller has for an object, such as which samples are new.
 
-    It keeps this in memory only, and loses it when it restarts. A new connection may mean that it has restarted.
+    The local controller builds up this state itself, and loses it on a restart. The manager assumes that the state is
+    lost whenever the node reconnects, because a new connection may be the result of a restart.
     """
 
     UNKNOWN = 0
-    REPLAYED = 1  # it has seen the object's replay since the connection began
-    COMPLETE = 2  # it has handled the object from the start since the connection began
+    REPLAYED = 1  # the local controller has received `EdgeObject.replay` on the current connection
+    COMPLETE = 2  # the local controller has handled the object from the start, all on the current connection
 
 
 @dataclass(frozen=True, slots=True)
 class EdgeObject:
-    """An object for the local controller of a node.
+    """An object to be sent to the local controller of a node.
 
-    `content` is the JSON to send. If `identity` changes, the old object is deleted first. `secret`: the content has
-    credentials, and may be sent only to authenticated nodes over TLS.
-
-    `needs` is the memory that the local controller needs for its next step. If it may have less, the object is deleted
-    and sent again, preceded by the `replay`, if there is one: an earlier state of the object, which makes the local
-    controller collect the same samples again.
-
-    `before_delete`: a harmless state of the object, sent before the object is deleted to be replaced. When a local
-    controller deletes an object, it cleans up what the last content names.
-
-    `keys` identifies credentials that the local controller reads only once. If they change, the object is deleted and
-    sent again, but only when it `needs` memory: between the two frames, the results of its workers would be dropped.
-    Unlike with a new `identity`, its reports still count, and nothing about the keys is in the ledger.
-
-    `dataset`: the local controller keeps a pointer to this object, which gets no more samples once it is deleted.
-
-    `may_exist`: the node may have the object although the ledger does not say so, for example from Sedna's manager.
+    :param key: the kind, namespace and name of the object.
+    :param content: the JSON to send.
+    :param identity: identifies the incarnation of the object. When it changes, the old object is deleted from the node
+        before the new content is sent.
+    :param secret: whether the content has credentials. If so, it may be sent only to authenticated nodes over TLS.
+    :param needs: the in-memory state that the local controller needs for its next step. If the local controller may
+        have less state than this, the object is deleted from the node and sent again.
+    :param replay: an earlier state of the object, which makes the local controller collect the same samples again. If
+        set, it is sent ahead of `content` whenever the object is created on the node.
+    :param before_delete: a harmless state of the object, which is sent before the object is deleted in order to be
+        replaced. It is needed because a local controller that deletes an object also cleans up the paths in the last
+        content that it received.
+    :param keys: identifies credentials that the local controller reads only once. When they change, the object is
+        deleted and sent again. This is postponed while `needs` is `Memory.UNKNOWN`, because workers may be running
+        then, and results that they report between the delete and the insert would be dropped. Unlike a new `identity`,
+        new `keys` do not invalidate the node's reports on the object, and `keys` is not stored in the ledger.
+    :param dataset: the Dataset from which the job gets its samples. The local controller keeps a pointer to the
+        Dataset, so the job gets no more samples once that Dataset has been deleted from the node.
+    :param may_exist: whether the node may already have the object although it is not in the ledger, for example
+        because upstream Sedna's manager sent it.
     """
 
     key: Key
@@ -91,7 +98,7 @@ class EdgeObject:
     may_exist: bool = False
 
     def has_keys_of(self, other: EdgeObject) -> bool:
-        """Return whether both have the same credentials.
+        """Return whether this object and `other` contain the same credentials.
 
         :param other: an earlier state of the object.
         """
@@ -99,7 +106,7 @@ class EdgeObject:
 
 
 def edge_object(obj: Object) -> EdgeObject:
-    """Return what a local controller needs of an object on which it only relays reports.
+    """Return the `EdgeObject` for a job or service for which the local controller only relays worker reports.
 
     :param obj: a job or service. Its templates, annotations and status are left out.
     """
@@ -107,10 +114,11 @@ def edge_object(obj: Object) -> EdgeObject:
 
 
 def edge_model(obj: Object, credential: Mapping[str, str] | None = None, *, root: str = "") -> EdgeObject:
-    """Return what a local controller needs of a Model. `credential`: the annotations and data of its Secret.
+    """Return the `EdgeObject` for a Model.
 
-    `root`: where the local controller sees the file system of its node. To replace a model, it writes to the URL as it
-    is.
+    :param credential: the S3 settings from the annotations and data of the Model's Secret.
+    :param root: the directory at which the local controller sees its node's file system. It is prepended to a host
+        path, because the local controller adds no prefix itself when it overwrites the model at the Model's URL.
     """
     spec = dict(obj.to_dict()["spec"])
     if spec["url"].startswith("/"):
@@ -120,10 +128,11 @@ def edge_model(obj: Object, credential: Mapping[str, str] | None = None, *, root
 
 
 def edge_dataset(obj: Object, credential: Mapping[str, str] | None = None) -> EdgeObject:
-    """Return what a local controller needs of a Dataset.
+    """Return the `EdgeObject` for a Dataset.
 
-    Samples are counted at the URL of the first insert, so another URL is another identity. The count is reported once,
-    so until it has arrived, the Dataset is sent again after each interruption.
+    A local controller keeps counting samples at the URL of the first insert, so a new URL gives the Dataset a new
+    identity. The local controller reports the count only once. Until the count is in the status, the Dataset is
+    therefore deleted and sent again after each reconnect.
 
     :param obj: the Dataset, with its status.
     :param credential: the S3 settings in its Secret: `s3-endpoint`, `ACCESS_KEY_ID` and so on.
@@ -141,7 +150,10 @@ def edge_dataset(obj: Object, credential: Mapping[str, str] | None = None) -> Ed
 
 
 def content_of(obj: Object, spec: Mapping[str, Any], annotations: Mapping[str, str], **fields: Any) -> bytes:
-    """Return an object as JSON, with these parts instead of its own. `fields`: those next to the spec."""
+    """Return the JSON to send for an object, with `spec` and `annotations` in place of the object's own.
+
+    Pod templates are removed from the spec. `fields` are added as top-level fields, next to `spec`.
+    """
     metadata = {"name": obj.name, "namespace": obj.namespace, "annotations": annotations}
     content = {"apiVersion": obj.api_version, "kind": obj.kind, "metadata": metadata, "spec": _without_templates(spec)}
     return to_json(content | fields).encode()
@@ -154,10 +166,10 @@ def _without_templates(value: Any) -> Any:
 
 
 def digest(*values: str | None) -> str:
-    """Return a short hash of some texts."""
+    """Return a short hash of the given strings."""
     return hashlib.sha256(to_json(values).encode()).hexdigest()[:16]
 
 
 def to_json(value: Any) -> str:
-    """Return JSON that is the same for equal values."""
+    """Return canonical JSON, so that equal values produce the same string."""
     return json.dumps(value, sort_keys=True, separators=(",", ":"))

@@ -1,4 +1,4 @@
-"""Rate limits for what clients can make the manager do. docs/concepts/threat-model.md lists them."""
+"""Rate limits on the work that clients can cause in the manager. docs/concepts/threat-model.md lists the limits."""
 
 from __future__ import annotations
 
@@ -9,14 +9,15 @@ from collections.abc import Hashable
 
 from cachetools import LRUCache
 
-_KEYS = 20_000  # a key that is evicted starts again with a full bucket
-WRITE_BYTES = 10_000  # a write costs one token, and another for each so many bytes
+_KEYS = 20_000  # maximum number of buckets; a key whose bucket was evicted starts again with a full bucket
+WRITE_BYTES = 10_000  # a write costs one token, plus one token per WRITE_BYTES bytes
 
 
 class Rate:
-    """A token bucket per key, which gets `per_second` tokens and holds at most `burst`. Pure; not thread-safe.
+    """A token bucket for each key. Each bucket gains `per_second` tokens per second, and holds at most `burst` tokens.
 
-    Unlike with `workqueue.BucketRateLimiter`, an action may cost any number of tokens, and be paid for afterwards.
+    Unlike with `workqueue.BucketRateLimiter`, an action may cost any number of tokens, and may be charged after it has
+    run. The caller passes in the current time. Not thread-safe.
     """
 
     def __init__(self, per_second: float, burst: int) -> None:
@@ -29,14 +30,18 @@ class Rate:
         return seconds if seconds > 1e-6 else 0.0  # ignore rounding errors
 
     def spend(self, key: Hashable, now: float, tokens: float = 1.0) -> float:
-        """Take tokens, in advance if necessary. Returns the seconds to wait before the action."""
+        """Take tokens, even if the bucket goes into debt, and return the seconds to wait before the action."""
         delay = self.delay(key, now)
         self._full_at[key] = max(now, self._full_at.get(key, now)) + tokens * self._interval
         return delay
 
 
 class LimitedLog:
-    """Logs a burst of 20 lines per format string, then one per second with the number left out. Not thread-safe."""
+    """A rate-limited logger. Not thread-safe.
+
+    Each format string may be logged 20 times in a burst, and then once per second. The next line that is logged says
+    how many lines were omitted.
+    """
 
     def __init__(self, logger: logging.Logger) -> None:
         self._logger, self._rate = logger, Rate(1.0, 20)

@@ -1,10 +1,12 @@
 """`ReportWriter`: writes the reports of local controllers into the status of their objects.
 
-Local controllers never repeat a report, so each is kept until it is written. Of a node's reports about an object with
-the same phase and status, only the latest counts; but all that may end a stage of a learning job are kept, in order.
-Each object is retried on its own, so one that cannot be written delays no other.
+Local controllers never send a report twice, so each report is queued until it has been written. If a node sends several
+reports with the same phase and status about one object, only the latest is kept. Incremental and lifelong learning jobs
+are an exception: all reports that could change their state are kept, in order. Each object is retried separately, so
+an object whose status cannot be written does not delay other objects.
 
-The rate limits only delay. A node has one for each kind, so a flood of metrics does not delay its learning jobs.
+The rate limits delay reports, but never drop them. Each node has a separate limit for each kind, so a flood of metrics
+from a node does not delay its reports on learning jobs.
 """
 
 from __future__ import annotations
@@ -33,32 +35,36 @@ from pysedna.sedna.edge.stages import may_change_state
 from workqueue import ItemExponentialFailureRateLimiter
 
 LIMIT = 10_000
-MOST = 30  # reports of one node about one object; there are fewer combinations of phase and status
-MAX_BYTES = 32 << 20  # of all waiting reports
-NODE_BYTES = 2 << 20  # a node whose waiting reports take more has to wait
+MOST = 30  # maximum queued reports per node and object; this exceeds the number of phase and status combinations
+MAX_BYTES = 32 << 20  # maximum total size of all queued reports
+NODE_BYTES = 2 << 20  # no more reports are accepted from a node while its queued reports exceed this size
 WORKERS = 2
 
 
 _Subject: TypeAlias = tuple[str | None, str, str] | int
 _Reports: TypeAlias = dict[_Subject, Report]
-"""The reports about one object, the oldest first. A report replaces the one with the same subject."""
+"""The queued reports about one object, oldest first. A new report replaces a report with the same `_Subject` key."""
 
 
 class ReportWriter:
-    """The reports that have yet to be written, and one controller per kind that writes them."""
+    """A queue of reports, with one controller per kind that writes the reports into the objects' status."""
 
     def __init__(self, manager: Manager, *, limit: int = LIMIT, now: Callable[[], float] = time.time) -> None:
         self._limit, self._now = limit, now
         self._lock = threading.Lock()
         self._waiting: dict[Key, _Reports] = {}
-        self._bytes: Counter[str | None] = Counter()  # by node
+        self._bytes: Counter[str | None] = Counter()  # the size of the queued reports of each node
         self._clock, self._numbers = manager.clock, itertools.count()
         self._object_rate, self._node_rate = Rate(1.0, 5), Rate(5.0, 100)
-        self._turns: LRUCache[tuple[str | None, Key], float] = LRUCache(LIMIT)  # when a node's reports are due
+        # For each node and object, the time at which the node's rate limit allows the reports to be written.
+        self._turns: LRUCache[tuple[str | None, Key], float] = LRUCache(LIMIT)
         self._controllers = {kind.lower(): self._controller(manager, kind) for kind in REPORTED}
 
     def accept(self, report: Report) -> bool:
-        """Take a report. Returns False if too many are waiting. Reports on kinds without such a status are dropped."""
+        """Queue a report, or return False if the queue is full.
+
+        A report that cannot affect the status of its object is dropped, and the result is True.
+        """
         controller = self._controllers.get(report.key.kind)
         if controller is None or (report.key.kind in STAGED and not may_change_state(report.content)):
             return True
@@ -98,7 +104,7 @@ class ReportWriter:
             f"edge-reports-{kind.lower()}",
             (API_VERSION, kind),
             partial(self._write, kind),
-            predicates=[lambda event: False],  # only reports queue an object
+            predicates=[lambda event: False],  # ignore watch events, because only `accept` enqueues objects
             workers=WORKERS,
             rate_limiter=ItemExponentialFailureRateLimiter(0.05, 30.0, clock=manager.clock),
         )
@@ -126,14 +132,17 @@ class ReportWriter:
         return None
 
     def _charge(self, reports: _Reports, size: int) -> None:
-        """Let the senders pay for the size of an object: etcd keeps all of it for each write."""
+        """Charge the size of a written object to the rate limits of the nodes that sent the reports.
+
+        The whole size counts because etcd stores a full copy of the object for each write.
+        """
         senders = {(report.node, report.key.kind) for report in reports.values()}
         with self._lock:
             for sender in senders:
                 self._node_rate.spend(sender, self._clock.now(), size / WRITE_BYTES / len(senders))
 
     def _done(self, key: Key, written: _Reports) -> None:
-        """Forget reports, except those that newer ones have replaced."""
+        """Remove the `written` reports from the queue, but keep newer reports that have replaced them meanwhile."""
         with self._lock:
             reports = self._waiting[key]
             for subject, report in written.items():
@@ -163,7 +172,7 @@ def _write_reports(client: Client, kind: str, name: ObjectKey, reports: _Reports
 
 
 def _write_model_metrics(client: Client, job: Mapping[str, Any], reports: _Reports, now: str) -> Iterator[Object]:
-    """Write the newest metrics into the Model of a federated job, which may be complete by now."""
+    """Write the newest reported metrics into the Model of a federated job, even if the job has already completed."""
     for report in reversed(reports.values()):
         if metrics := federated_metrics(report.content):
             key = ObjectKey(report.key.namespace, job["spec"]["aggregationWorker"]["model"]["name"])
@@ -174,9 +183,10 @@ def _write_model_metrics(client: Client, job: Mapping[str, Any], reports: _Repor
 
 @dataclass(frozen=True, slots=True)
 class _LiveObjects:
-    """Implements `RelatedObjects` without informers: a report that was dropped because of a stale cache would be lost.
+    """An implementation of `RelatedObjects` that reads from the API server instead of from informer caches.
 
-    It makes each request once, however many reports need it.
+    A stale cache could cause a valid report to be dropped, and the node would not send the report again. Each response
+    is remembered, so several reports that need the same object cause only one request.
     """
 
     client: Client

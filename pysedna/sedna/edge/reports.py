@@ -1,4 +1,4 @@
-"""What the reports of local controllers change in the status of their objects. Pure."""
+"""Computes how a local controller's report changes the status of an object. Does no I/O."""
 
 from __future__ import annotations
 
@@ -20,15 +20,17 @@ Fields: TypeAlias = dict[str, Any]
 
 MAX_KNOWLEDGE_LENGTH = 64 << 10  # characters of JSON
 _ROUND = ("Training", "DoTraining")
-_MAX_ROUND_METRICS, _MAX_ROUND_METRIC_LENGTH = 5, 60  # in the message of a round; the Model's status has the others
+# Limits for the metrics in the message of a round's condition. The Model's status has the full list of metrics.
+_MAX_ROUND_METRICS, _MAX_ROUND_METRIC_LENGTH = 5, 60
 
 
 def apply_report(obj: Mapping[str, Any], report: Report, related: RelatedObjects, now: str) -> Fields | None:
-    """Return the fields of an object's status that an untrusted report changes, or None if it does not count.
+    """Return the status fields that an untrusted report changes, or None if the report is ignored.
 
-    If the node whose turn it is sends a bad report, the stage fails and says why: the node will send no other.
+    If the node that is responsible for the current stage sends an invalid report, the stage is marked as failed, with
+    the error as its message. Ignoring the report would leave the job stuck, because the node sends no second report.
 
-    :param now: the time as RFC 3339.
+    :param now: the current time in RFC 3339 format.
     """
     kind, status = obj["kind"], obj.get("status") or {}
     if kind == "Dataset" and report.node != obj["spec"]["nodeName"]:
@@ -55,13 +57,13 @@ def is_round(condition: Mapping[str, Any]) -> bool:
 
 
 def federated_metrics(content: Mapping[str, Any]) -> list[dict[str, str]]:
-    """Return the metrics for the Model of a federated job: as in Sedna, those of the first model in the report."""
+    """Return the metrics for the Model of a federated job. Like Sedna, use only the first model in the report."""
     first = next(iter(_models(content)), None)
     return status_metrics(first.get("metrics")) if isinstance(first, dict) else []
 
 
 def status_change(kind: str, status: Status, content: Mapping[str, Any], now: str) -> Fields | None:
-    """Return the fields of the status that a trusted report changes, or None if it says nothing new."""
+    """Return the status fields that a trusted report changes, or None if it changes nothing."""
     return REPORTED[kind](status, content, now)
 
 
@@ -78,7 +80,11 @@ def _metrics(status: Status, content: Mapping[str, Any], now: str) -> Fields | N
 
 
 def _round(status: Status, content: Mapping[str, Any], now: str) -> Fields | None:
-    """All training workers report each round; the status has one condition, from the first report of the newest."""
+    """Return the conditions of a federated job after a report of a round, or None if they do not change.
+
+    Every training worker reports each round. The status keeps a single round condition, which is built from the first
+    report of the most recent round.
+    """
     number = _of_workers(content).get("currentRound")
     conditions = list(status.get("conditions") or ())
     finished = any(
@@ -111,7 +117,7 @@ def _models(content: Mapping[str, Any]) -> list[Any]:
 
 
 def _of_workers(content: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return what the workers reported to the local controller."""
+    """Return the `ownerInfo` of a report, which holds what the workers reported to the local controller."""
     output = content.get("output")
     info = output.get("ownerInfo") if isinstance(output, dict) else None
     return info if isinstance(info, dict) else {}
@@ -124,14 +130,14 @@ REPORTED: Mapping[str, Callable[[Status, Mapping[str, Any], str], Fields | None]
     "IncrementalLearningJob": _stage,
     "LifelongLearningJob": _stage,
 }
-"""The kinds whose status has what local controllers report."""
+"""Maps each kind that local controllers report on to the function that applies a report to its status."""
 
 STAGED = frozenset(kind.lower() for kind, change in REPORTED.items() if change is _stage)
-"""The kinds, in lower case, whose reports end a state instead of replacing a value."""
+"""The lower-case kinds for which a report advances the job to its next state, instead of overwriting a value."""
 
 
 class _ReportedModel(msgspec.Struct):
-    """What a worker reports of a model. `current_metric`: the metrics of each task model by name."""
+    """A model in a worker's report. `current_metric` maps the name of each task model to its metrics."""
 
     current_metric: dict[str, dict[str, float]] = {}
     classes: list[str] | None = None
@@ -140,9 +146,10 @@ class _ReportedModel(msgspec.Struct):
 
 
 def knowledge_base(models: Any) -> dict[str, Any] | None:
-    """Return the knowledge base for the status of a job; None if the models describe none, or too large a one.
+    """Return `status.knowledgeBase` for a lifelong learning job, built from the reported models.
 
-    The status has one number per task model: its first metric in alphabetical order.
+    Returns None if the models describe no knowledge base, or if the result would be too large. The status has room for
+    one number per task model, so the metric whose name comes first alphabetically is used.
     """
     try:
         reported = msgspec.convert(models, list[_ReportedModel])

@@ -1,11 +1,12 @@
-"""Screens the reports on learning jobs, which come from untrusted nodes.
+"""Validates and sanitizes the reports on learning jobs, which come from untrusted nodes.
 
-A reported location becomes a mount or a download of a pod, possibly on another node, and other local controllers copy
-files from it. So a report counts only if it comes from the node whose turn it is, and if its locations follow from the
-job's spec.
+A location (a path or URL) in a report is later mounted into a pod or downloaded by a pod, possibly on another node.
+Other local controllers also copy files from such locations. So a report is accepted only if it comes from the node that
+is responsible for the job's current state, and if the job's spec allows all its locations.
 
-A report is rebuilt from its known fields. Local controllers decode it with Go's `encoding/json`, which takes `URL` for
-`url`, and they crash on a result in which a field has the wrong type.
+A report is rebuilt from its known fields instead of being stored as it is. Local controllers decode the stored report
+with Go's `encoding/json`, which ignores case, so an unchecked field `URL` would be read as `url`. They also crash on a
+result in which a field has the wrong type.
 """
 
 from __future__ import annotations
@@ -33,14 +34,14 @@ from pysedna.sedna.edge.stages import (
     state,
 )
 
-MAX_MODELS = 32  # in one report
-MAX_RESULT_BYTES = 192 << 10  # of JSON; a status has several results, and etcd stores 1.5 MiB per object
-_MAX_LENGTH = 1024  # of a location or a format
+MAX_MODELS = 32  # maximum number of models in one report
+MAX_RESULT_BYTES = 192 << 10  # maximum size as JSON; a status holds several results, and etcd allows 1.5 MiB per object
+_MAX_LENGTH = 1024  # maximum length of a location or a format, in characters
 _SPECIAL = re.compile(r"[;?#\\]|%(2e|2f|5c)", re.IGNORECASE)  # `;` separates the locations in MODEL_URLS
 _WORKERS = {TRAIN: ("trainSpec", "train"), EVAL: ("evalSpec", "eval"), DEPLOY: ("deploySpec", "inference")}
 
 ModelUrl = Callable[[str], str | None]
-"""Returns the URL of the Model with a name; None if there is no such Model."""
+"""A function that returns the URL of the Model with the given name, or None if there is no such Model."""
 
 
 class RelatedObjects(Protocol):
@@ -54,11 +55,12 @@ class RelatedObjects(Protocol):
 
 
 def may_end_state(node: str | None, job: Mapping[str, Any], related: RelatedObjects) -> bool:
-    """Return whether a node may end the current state of a job.
+    """Return whether a report from this node may move a job out of its current state.
 
-    The node of the Dataset starts a stage, and the node of the stage's worker reports the result.
+    The Dataset's node starts a stage, and the node that runs the stage's worker reports the result.
 
-    :param node: None for a worker that reports directly, which only a server without authentication allows.
+    :param node: the node's name, or None for a worker that reported directly. The server accepts direct reports only if
+        authentication is off.
     """
     stage, type = state(_conditions(job))
     if type == WAITING:
@@ -73,8 +75,8 @@ def may_end_state(node: str | None, job: Mapping[str, Any], related: RelatedObje
 def screen(content: Mapping[str, Any], job: Mapping[str, Any], model_url: ModelUrl) -> dict[str, Any]:
     """Return the parts of a report that may be stored.
 
-    :param job: its spec and, if it can be trusted, its status.
-    :raises BadReport: if a location does not follow from the spec, or the report is malformed or too large.
+    :param job: the job's spec, and also its status if the status can be trusted.
+    :raises BadReport: if the spec does not allow a location in the report, or the report is malformed or too large.
     """
     stage, status = reported_state(content)
     screened: dict[str, Any] = {"phase": stage, "status": status}
@@ -88,7 +90,7 @@ def screen(content: Mapping[str, Any], job: Mapping[str, Any], model_url: ModelU
 
 
 def _input(given: Any, stage: str, job: Mapping[str, Any], model_url: ModelUrl) -> dict[str, Any]:
-    """Screen what a local controller has prepared for a stage."""
+    """Validate and return the input that a local controller has prepared for a stage."""
     if not isinstance(given, dict):
         raise BadReport(f"input: expected an object, got {type(given).__name__}")
     output = job["spec"]["outputDir"]
@@ -101,7 +103,7 @@ def _input(given: Any, stage: str, job: Mapping[str, Any], model_url: ModelUrl) 
     directory = stage.lower()
     samples = f"data/{directory}/ROUND/FILE"
     for field, layout in (("dataURL", samples), ("dataIndexURL", samples), ("outputDir", f"{directory}/ROUND")):
-        # Without its own directory, a trainer would get the job's, and mount the one above it.
+        # Training requires outputDir. Without it, the worker would use the job's outputDir and mount its parent.
         if given.get(field) or (stage, field) == (TRAIN, "outputDir"):
             pattern = layout.replace("ROUND", "[0-9]{1,9}").replace("FILE", r"\w+\.\w+")
             screened[field] = _below(output, given.get(field), pattern)
@@ -111,44 +113,45 @@ def _input(given: Any, stage: str, job: Mapping[str, Any], model_url: ModelUrl) 
 
 
 def _model_names(spec: Mapping[str, Any], stage: str) -> list[str]:
-    """The Models that the worker of a stage may read."""
+    """Return the names of the Models that the worker of a stage may read."""
     compared = [spec["evalSpec"].get("initialEvalModel"), spec["deploySpec"].get("model")]
     return [model["name"] for model in ([spec.get("initialModel")] if stage == TRAIN else compared) if model]
 
 
 def _input_url(url: Any, model_urls: Sequence[str], job: Mapping[str, Any]) -> str:
-    """The location of a model that a worker reads: one of the job's Models, or the result of a training."""
+    """Return the validated URL of an input model, which must be one of the job's Models or a training result."""
     output = job["spec"]["outputDir"]
     if isinstance(url, str):
         if url in model_urls or url in _trained_urls(job):
             return url
         if inside := _below(output, url):
             return inside
-        # A local controller sees the file system of its node under a prefix.
+        # A local controller sees its node's file system under a prefix such as /rootfs, so match the end of the path.
         if paths := [path for path in model_urls if path.startswith("/") and url.endswith(path)]:
             return max(paths, key=len)
     raise _location_error("models.url", f"the URL of the stage's Model, or a location in {redact_url(output)}", url)
 
 
 def _trained_urls(job: Mapping[str, Any]) -> list[Any]:
-    """The result of the last complete round. `outputDir` may have changed since then."""
+    """Return the model URLs from the last completed round. They may be outside `outputDir` if it has changed since."""
     return [model.get("url") for model in base_models(_conditions(job))]
 
 
 def _result(given: Any, stage: str, spec: Mapping[str, Any]) -> list[dict[str, Any]]:
-    """Screen the models that a worker reports."""
+    """Validate and return the models that a worker reports as its result."""
     trigger = spec["deploySpec"].get("trigger") if stage == EVAL and "initialModel" in spec else None
     models = []
     for model in _models(given):
         url, metrics = _below(spec["outputDir"], model.get("url")), model.get("metrics")
         if trigger is not None:
-            # Only the metrics of a comparison are used. Its locations may be paths in the worker's container.
+            # For a deploy trigger, only the metrics of the evaluated models are used. Their URLs may be paths inside
+            # the worker's container, so a URL outside outputDir is not an error.
             if is_number(metrics):
                 metrics = {metric_name(trigger["condition"]["metric"]): metrics}
         elif url is None:
             raise _location_error("models.url", f"a location in {redact_url(spec['outputDir'])}", model.get("url"))
         elif len(json.dumps(_finite(metrics))) > MAX_RESULT_BYTES // MAX_MODELS:
-            metrics = None  # a long history of losses is no reason to discard a model
+            metrics = None  # drop oversized metrics, such as a long loss history, but keep the model
         models.append(_model(model, url or "") | ({"metrics": _finite(metrics)} if isinstance(metrics, dict) else {}))
     return models
 
@@ -168,7 +171,7 @@ def _model(model: Mapping[str, Any], url: str) -> dict[str, Any]:
 
 
 def _below(directory: str, url: Any, pattern: str = ".+") -> str | None:
-    """Normalize a location that is strictly below a directory, and whose path from there matches; else return None."""
+    """Return `url` normalized if it is strictly below `directory` and its relative path matches `pattern`, or None."""
     if not _is_text(url):
         return None
     base, parts = _segments(directory), _segments(url)
@@ -180,13 +183,13 @@ def _below(directory: str, url: Any, pattern: str = ".+") -> str | None:
 
 
 def _segments(url: str) -> list[str]:
-    """The scheme, which is empty for an absolute path, and the segments that Go's `path.Clean` keeps."""
+    """Split a URL into its scheme (empty for an absolute path) and the segments that Go's `path.Clean` keeps."""
     scheme, *segments = url.split("/")
     return [scheme, *(segment for segment in segments if segment not in ("", "."))]
 
 
 def _finite(value: Any, depth: int = 5) -> Any:
-    """A JSON value with null in place of deep nesting and of the numbers that Go cannot decode, such as NaN."""
+    """Return a JSON value with deeply nested parts, and numbers that Go cannot decode (such as NaN), set to null."""
     if isinstance(value, dict) and depth:
         return {key: _finite(item, depth - 1) for key, item in value.items()}
     if isinstance(value, list) and depth:

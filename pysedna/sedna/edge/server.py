@@ -1,12 +1,14 @@
-"""`EdgeServer`: the WebSocket server that local controllers connect to, on one event loop.
+"""`EdgeServer`: the WebSocket server that local controllers connect to. It runs on a single event loop.
 
-Each node has one connection. When a second client arrives under the same name, the first is asked whether it still
-lives; only if it does not, the second replaces it. Local controllers reconnect at once when they are cut off, so two of
-them with the same name would otherwise throw each other out all the time.
+Each node has one connection. When a second client connects under the same node name, the server pings the first client,
+and replaces it only if it does not answer. Local controllers reconnect immediately when they are disconnected, so
+without this rule two local controllers with the same name would keep displacing each other.
 
-A client is checked again while it is connected. It loses the connection if it is refused, but not if the check fails.
+The server authenticates each connected client again periodically. If the credentials are rejected, the server closes
+the connection. If the check cannot be completed, for example because the API server is down, the connection stays open.
 
-If every client is accepted, so are the reports of workers: then nodes need no local controller.
+If authentication is off (`AnyClient`), the server also accepts reports that workers post directly over HTTP. Nodes then
+do not need a local controller.
 """
 
 from __future__ import annotations
@@ -43,27 +45,28 @@ _log = logging.getLogger(__name__)
 
 # Edge links are slow, and all nodes connect at once after a restart.
 LIMITS = Limits(connections=5000, buffered_bytes=32 << 20, body_bytes=1 << 20, request_seconds=20.0, grace_seconds=4.0)
-RECHECK = 60.0  # seconds between two checks of a connected client
-CHECK_GAP = 1.0  # the least seconds between them, however often credentials change
-RETRY = (1.0, 30.0)  # seconds between attempts to write to the ledger: the first and the longest pause
+RECHECK = 60.0  # seconds between two authentication checks of a connected client
+CHECK_GAP = 1.0  # minimum seconds between two checks of a client, even if the credentials to send change more often
+RETRY = (1.0, 30.0)  # initial and maximum backoff in seconds after a failed write to the ledger
 
 SaveRecord = Callable[[str, Record], None]
 RESPONSE_TIMEOUT = 5.0  # seconds without any answer after which a connection counts as dead
 KEEPALIVE = 10.0  # seconds between pings while there is nothing to send
-SLOWEST = 10_000  # bytes per second that a line must manage
-FULL = 0.1  # seconds until a report is offered again that was not accepted
+SLOWEST = 10_000  # bytes per second; the timeouts for sending a frame assume that a link is at least this fast
+FULL = 0.1  # seconds to wait before retrying a report that did not fit into the queue
 
 Tls = ssl.SSLContext | Callable[[], ssl.SSLContext]
-"""The context for all connections, or a function that returns the one for a new connection."""
+"""A TLS context for all connections, or a function that returns the TLS context for each new connection."""
 
 Accept = Callable[[Report], bool]
-"""Takes a report. Returns False if there are too many now; it is then offered again."""
+"""A callback that queues a report. It returns False if the queue is full, and the report must then be retried."""
 
 
 class EdgeServer:
-    """Serves local controllers while `run` runs.
+    """A server for local controllers. It accepts connections while `run` is running.
 
-    `accept` takes reports. `save` writes a node's record to the ledger; it may block, and raise errors of the client.
+    `accept` is called with each incoming report. `save` is called to write a node's record to the ledger. `save` may
+    block, and may raise the errors of the Kubernetes client.
     """
 
     def __init__(
@@ -87,7 +90,7 @@ class EdgeServer:
         self._listening: Future[int] = Future()
 
     def port(self, timeout: float | None = None) -> int:
-        """Return the port, and block until the server listens on it. Raises TimeoutError."""
+        """Block until the server is listening, and return its port. Raises TimeoutError."""
         return self._listening.result(timeout)
 
     def run(self, stop: threading.Event) -> None:
@@ -97,7 +100,7 @@ class EdgeServer:
         server = HttpServer("edge-server", self._handle, LIMITS, tls=context, on_stop=self._disconnect)
 
         def wake(node: str) -> None:
-            with contextlib.suppress(RuntimeError):  # the server does not run, so no node is connected
+            with contextlib.suppress(RuntimeError):  # the server is not running, so there is no connection to wake
                 server.call_soon(lambda: self._wake(node))
 
         self._claims.wake = wake
@@ -136,7 +139,7 @@ class EdgeServer:
     def _take_worker_report(self, content_type: str, body: bytes) -> web.Response:
         if not isinstance(self._identity, AnyClient):  # workers have no credentials
             return web.Response(status=403, text="workers report to the local controller of their node\n")
-        if content_type != "application/json":  # as a local controller does, so that a worker runs with either
+        if content_type != "application/json":  # local controllers require this too, so workers see the same behavior
             return web.Response(status=415, text=f"Content-Type: expected application/json, got {content_type}\n")
         if self._frame_rate.delay(None, time.monotonic()):
             return web.Response(status=429, text="too many reports\n")
@@ -150,7 +153,10 @@ class EdgeServer:
         return web.json_response({"Status": 200, "Message": "OK"})
 
     async def _admit(self, request: web.BaseRequest) -> web.StreamResponse:
-        """Serve a client, or refuse it with an HTTP response, after which a local controller waits for 5 s."""
+        """Authenticate a client and serve its WebSocket, or reject the client with an HTTP error.
+
+        After an HTTP error, a local controller waits for 5 s before it tries again.
+        """
         certificate, verifier = request.get_extra_info("peercert"), request.get_extra_info("sslcontext")
         try:
             credentials = Credentials.of(request.headers.get("Node-Name", ""), certificate, verifier)
@@ -192,7 +198,10 @@ class EdgeServer:
             self._log(logging.INFO, "node %s has disconnected", node)
 
     def _save(self, node: str, record: Record) -> None:
-        """Write to the ledger in the background. It goes on if the node disconnects, so writes keep their order."""
+        """Start writing a node's record to the ledger in the background.
+
+        The write is not cancelled when the node disconnects, so that the writes for a node stay in order.
+        """
         task = asyncio.create_task(self._try_to_save(node, record))
         self._saves.add(task)
         task.add_done_callback(self._saves.discard)
@@ -214,11 +223,14 @@ class EdgeServer:
 
 
 def _ignore(node: str) -> None:
-    """Nothing listens for changes."""
+    """Do nothing. This replaces the `Claims.wake` callback after the server has stopped."""
 
 
 class Connection:
-    """A connection of a node. All methods are for the server's event loop. `save` starts to write a record."""
+    """The WebSocket connection to one node. All methods must be called on the server's event loop.
+
+    The `save` callback starts writing a record to the ledger, and returns without waiting for the write.
+    """
 
     def __init__(
         self,
@@ -245,9 +257,12 @@ class Connection:
         self._congested = False
 
     async def run(self, request: web.BaseRequest, checked: float) -> web.WebSocketResponse:
-        """Serve the connection until it ends. `checked`: when the client was known to be valid.
+        """Serve the connection until it ends.
 
-        Reports that have arrived before the end are passed on, unless the client was revoked.
+        Reports that arrived before the connection ended are still passed to `accept`, unless the client's credentials
+        were revoked.
+
+        :param checked: the `time.monotonic()` at which the client's credentials were known to be valid.
         """
         self._transport = request.transport
         try:
@@ -271,7 +286,7 @@ class Connection:
         return self._socket
 
     async def answers(self) -> bool:
-        """Return whether the local controller still answers."""
+        """Return whether the local controller still answers pings."""
         if not self._started:
             return True
         try:
@@ -281,7 +296,7 @@ class Connection:
         return True
 
     def cut(self) -> None:
-        """Close the socket at once. `ended` is set when the last report was passed on."""
+        """Close the socket immediately. `ended` is set later, once all received reports have been handled."""
         if self._transport is not None:
             self._transport.abort()
         for pong in self._pongs.values():
@@ -295,7 +310,11 @@ class Connection:
                 self._log(logging.ERROR, "the connection of node %s failed", self.node, error=result)
 
     async def _check_until_revoked(self) -> None:
-        """Check the client every `RECHECK` seconds, and when credentials wait for it. Returns when it is refused."""
+        """Authenticate the client repeatedly, and return when it is rejected.
+
+        A check runs every `RECHECK` seconds. It runs earlier if new storage credentials are waiting to be sent to the
+        node, because they are sent only after a fresh check.
+        """
         last, failures = time.monotonic(), 0
         while True:
             self.wake_checker.clear()
@@ -334,7 +353,7 @@ class Connection:
                 await self._idle(step.seconds)
 
     async def _idle(self, seconds: float | None) -> None:
-        """Wait for a change, at most `seconds`. Pings now and then to notice a connection that has died."""
+        """Wait at most `seconds` for the node's state to change. Ping after `KEEPALIVE` to detect a dead peer."""
         pause = KEEPALIVE if seconds is None else min(seconds, KEEPALIVE)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(pause):
@@ -343,10 +362,13 @@ class Connection:
             await self._ping()
 
     async def _ping(self, transfer: float = 0.0) -> None:
-        """Return when the peer has read everything that was sent. Raises TimeoutError after a time of silence.
+        """Send a ping and wait for the pong, which shows that the peer has read all earlier frames.
 
-        `transfer`: the seconds that it may take to transfer what was sent before. A node that sends many reports is not
-        silent, and while its reports are not accepted, nothing is read from it that could count as an answer.
+        Raises TimeoutError if the peer stays silent. The wait is extended while other frames keep arriving, because the
+        pong may be queued behind many reports. It is also extended while the server has paused reading from this node,
+        because the server cannot see a pong during that time.
+
+        :param transfer: extra seconds to allow for transferring the frames that were sent before the ping.
         """
         self._pings += 1
         payload = str(self._pings).encode()
@@ -374,7 +396,7 @@ class Connection:
                 if pong is not None and not pong.done():
                     pong.set_result(None)
             elif message.type is WSMsgType.PING:
-                with contextlib.suppress(ConnectionError):  # reports that arrived before the end may follow
+                with contextlib.suppress(ConnectionError):  # keep reading, because reports may still be buffered
                     await self._socket.pong(message.data)
             elif message.type is WSMsgType.ERROR:
                 self._log(logging.WARNING, "node %s: closing its connection: %s", self.node, message.data)
@@ -390,7 +412,7 @@ class Connection:
                     await self._pass_on(replace(report, node=self.node))
 
     async def _pace(self, size: int) -> None:
-        """Wait if the node sends too much. Nothing is read from it meanwhile, so nothing is lost."""
+        """Pause reading if the node exceeds its rate limit. Its frames are delayed, but not dropped."""
         if delay := self._frame_rate.spend(self.node, time.monotonic(), 1 + size / WRITE_BYTES):
             self._congested = True
             await asyncio.sleep(delay)
@@ -401,7 +423,7 @@ class Connection:
         if not self._claims.on_report(self.node, report.key, needed_memory(report.content)):
             self._log(logging.DEBUG, "node %s: ignoring a stale or foreign report about %s", self.node, report.key)
             return
-        while not self._accept(report):  # meanwhile nothing is read from this node, so it has to wait
+        while not self._accept(report):  # nothing is read from the socket meanwhile, which slows down the node
             self._congested = True
             await asyncio.sleep(FULL)
         self._congested = False

@@ -1,7 +1,8 @@
-"""`Shares`: divides the space in one node's ledger among namespaces. Pure.
+"""`Shares`: divides the space in one node's ledger among namespaces. Does no I/O.
 
-A namespace may use a quarter of what the others leave. So the ledger never overflows, and there is room for another
-namespace even after twenty have taken all that they can. Objects that do not fit wait in the order of their arrival.
+A namespace may use a quarter of the space that the other namespaces leave free. So the ledger never overflows, and a
+new namespace still finds room after twenty namespaces have used their full shares. Objects that do not fit wait for
+space in first-in, first-out order.
 """
 
 from __future__ import annotations
@@ -21,7 +22,10 @@ def entry_size(key: Key) -> int:
 
 
 class Shares:
-    """The objects that have a place in a ledger, and those that wait for one. `recorded` have one in any case."""
+    """Tracks which objects have space in a ledger, and which objects are waiting for space.
+
+    The objects in `recorded` are already in the ledger, so they get space even if they exceed their namespace's share.
+    """
 
     def __init__(self, recorded: Iterable[Key] = ()) -> None:
         self._placed: set[Key] = set()
@@ -31,13 +35,13 @@ class Shares:
             self._place(key)
 
     def request(self, key: Key) -> None:
-        """Give an object a place, or let it wait for one."""
+        """Reserve ledger space for an object, or queue the object if its namespace has no room."""
         if key not in self._placed:
             self._waiting.setdefault(key.namespace, {})[key] = None
             self._admit(key.namespace)
 
     def release(self, key: Key) -> list[Key]:
-        """Forget an object, and return those that get a place instead."""
+        """Free the ledger space of an object, and return the waiting objects that get space as a result."""
         self._waiting.get(key.namespace, {}).pop(key, None)
         if key in self._placed:
             self._placed.remove(key)
@@ -45,12 +49,12 @@ class Shares:
         return [admitted for namespace in list(self._waiting) for admitted in self._admit(namespace)]
 
     def is_waiting(self, key: Key) -> bool:
-        """Return whether an object waits for a place."""
+        """Return whether an object is waiting for ledger space."""
         return key in self._waiting.get(key.namespace, ())
 
     @property
     def waiting(self) -> int:
-        """The number of objects that wait for a place."""
+        """The number of objects that are waiting for ledger space."""
         return sum(map(len, self._waiting.values()))
 
     def _admit(self, namespace: str) -> list[Key]:

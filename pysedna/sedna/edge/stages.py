@@ -1,8 +1,9 @@
-"""The state of a job that learns in rounds, as local controllers know it. Pure.
+"""Reads and updates the conditions of incremental and lifelong learning jobs, in the form that local controllers use.
 
-A round has the stages Train, Eval and Deploy. Each condition belongs to a stage, and the last one is the state of the
-job. The manager, local controllers and workers all add conditions; an older one of the same stage and type is removed,
-so the list stays short.
+These jobs learn in rounds, and each round has the stages Train, Eval and Deploy. Each condition has a stage and a type,
+written as in "Train/Waiting". The stage and type of the last condition are the *state* of the job. The manager, local
+controllers and workers all add conditions. Adding a condition removes any older condition with the same stage and type,
+so the list stays short. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -29,22 +30,22 @@ AT_WORK = (STARTING, RUNNING)
 DEVICES = "device_soc_versions"
 
 _FITS = {READY: (WAITING,), COMPLETED: AT_WORK, FAILED: (WAITING, *AT_WORK)}
-"""What can be reported, and the states in which it counts."""
+"""Maps each condition type that a node can report to the types that the job must be in for the report to apply."""
 
 
 def state(conditions: Sequence[Condition]) -> tuple[str, str]:
-    """Return the stage and type of the last condition; empty if there is none."""
+    """Return the stage and type of the last condition, or two empty strings if there are no conditions."""
     last = conditions[-1] if conditions else {}
     return str(last.get("stage", "")), str(last.get("type", ""))
 
 
 def reported_state(content: Mapping[str, Any]) -> tuple[str, str]:
-    """Return the stage and type that a report names."""
+    """Return the stage and condition type from the `phase` and `status` fields of a report."""
     return str(content.get("phase")).capitalize(), str(content.get("status")).capitalize()
 
 
 def may_change_state(content: Mapping[str, Any]) -> bool:
-    """Return whether there is any state in which a report counts."""
+    """Return whether a report has a stage and type that could change the state of a job."""
     stage, type = reported_state(content)
     return stage in (TRAIN, EVAL, DEPLOY) and type in _FITS
 
@@ -55,7 +56,7 @@ def newest(conditions: Sequence[Condition], stage: str, type: str) -> Condition 
 
 
 def data_of(condition: Condition | None) -> dict[str, Any]:
-    """Return the data of a condition; empty if it has none, or none that can be read."""
+    """Return the decoded `data` field of a condition, or an empty dict if the field is missing or malformed."""
     try:
         value = json.loads((condition or {}).get("data") or "{}")
     except (ValueError, TypeError, RecursionError):
@@ -64,7 +65,7 @@ def data_of(condition: Condition | None) -> dict[str, Any]:
 
 
 def with_data(condition: Condition, data: Mapping[str, Any]) -> Condition:
-    """Return the condition with this data instead of its own."""
+    """Return a copy of the condition whose `data` field is replaced by `data`."""
     rest = {name: value for name, value in condition.items() if name != "data"}
     return {**rest, "data": json.dumps(data, sort_keys=True)} if data else rest
 
@@ -79,7 +80,10 @@ def put(
     reason: str = "",
     message: str = "",
 ) -> list[Condition]:
-    """Return the conditions with a new last one. `now`: the time as RFC 3339."""
+    """Return the conditions with a new condition appended, which replaces any with the same stage and type.
+
+    :param now: the current time in RFC 3339 format.
+    """
     times = {"lastHeartbeatTime": now, "lastTransitionTime": now}
     new = {"type": type, "status": "True", "stage": stage, **times, "reason": reason, "message": redact(message)}
     kept = [without_wait(condition) for condition in conditions if state([condition]) != (stage, type)]
@@ -87,21 +91,25 @@ def put(
 
 
 def without_wait(condition: Condition) -> Condition:
-    """Return a condition without what the job was waiting for in that state. A failure keeps its reason."""
+    """Return a condition without its reason and message, which say what the job was waiting for.
+
+    A Failed condition is returned unchanged, because its reason explains the failure.
+    """
     if condition.get("type") == FAILED or not condition.get("reason"):
         return condition
     return {name: value for name, value in condition.items() if name not in ("reason", "message")}
 
 
 def put_report(conditions: Sequence[Condition], content: Mapping[str, Any], now: str) -> list[Condition] | None:
-    """Return the conditions after a report of a local controller or, through it, of a worker.
+    """Return the conditions after applying a report from a local controller, or a worker's report that it relayed.
 
-    Returns None if the report does not fit the state: it is late, repeated, or about another stage. Only a local
-    controller can say that a stage is ready: it also says with which input.
+    Returns None if the report does not match the job's state because it is late, a duplicate, or about another stage.
+    A Ready report must include the input of the stage. Only local controllers send an input, so a worker cannot make a
+    stage Ready.
     """
     stage, type = state(conditions)
     phase, status = reported_state(content)
-    # A local controller that decides against a new model reports that the deployment is completed.
+    # A local controller that decides not to deploy the new model reports Deploy/Completed straight from Deploy/Waiting.
     fits = type in _FITS.get(status, ()) or (stage, type, status) == (DEPLOY, WAITING, COMPLETED)
     if phase != stage or not fits or (status == READY and not content.get("input")):
         return None
@@ -110,23 +118,26 @@ def put_report(conditions: Sequence[Condition], content: Mapping[str, Any], now:
     if isinstance(output, dict) and output.get("models"):
         data["output"] = {"models": output["models"]}
     if (stage, status) == (DEPLOY, READY) and (store := data_of(newest(conditions, TRAIN, WAITING)).get("store")):
-        data["store"] = store  # a deployment outlasts its round, and the spec of that round
+        data["store"] = store  # copied because the deployed model outlives its round, and the spec may change later
     reason = "ReportedFailure" if status == FAILED else ""
     return put(conditions, stage, status, now, data=data, reason=reason, message="reported by lc")
 
 
 def models_of(condition: Condition | None, side: str) -> list[dict[str, Any]]:
-    """Return the models in the data of a condition. `side`: "input" or "output"."""
+    """Return the models in the data of a condition. `side` selects the "input" or the "output" models."""
     part = data_of(condition).get(side)
     models = part.get("models") if isinstance(part, dict) else None
     return [model for model in models if isinstance(model, dict)] if isinstance(models, list) else []
 
 
 def base_models(conditions: Sequence[Condition]) -> list[dict[str, Any]]:
-    """Return what the last complete round has trained, which the next training starts from; empty before the first.
+    """Return the models that the last completed round trained, from which the next training starts.
 
-    Train/Completed holds the latest attempt, which may be unfit or belong to a round that has failed. So the result is
-    copied to Train/Waiting when its round ends. Sedna's manager keeps no such copy, but all old conditions.
+    The list is empty until the first round has completed.
+
+    Train/Completed holds the result of the latest training, which may be unusable or belong to a failed round. So when
+    a round completes, its result is copied into the Train/Waiting condition. Upstream Sedna's manager makes no such
+    copy but keeps all old conditions, so in that case the result is looked up in the old conditions.
     """
     kept = data_of(newest(conditions, TRAIN, WAITING)).get("models")
     if isinstance(kept, list) and state(conditions) != (DEPLOY, COMPLETED):
@@ -138,7 +149,7 @@ def base_models(conditions: Sequence[Condition]) -> list[dict[str, Any]]:
 
 
 def model_reference(model: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the format, URL and devices of a model, without values of a type that a local controller cannot decode."""
+    """Return the format, URL and devices of a model. Omit values whose type a local controller cannot decode."""
     reference = {name: model[name] for name in ("format", "url") if isinstance(model.get(name), str)}
     devices = model.get(DEVICES)
     if isinstance(devices, list) and all(isinstance(device, str) for device in devices):
@@ -147,9 +158,9 @@ def model_reference(model: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def round_of(ready: Condition | None) -> int:
-    """Return the number of a round, given its condition Train/Ready; 0 if there is none.
+    """Return the round number from a Train/Ready condition, or 0 if it has no round number.
 
-    Local controllers count the rounds. The number is the last part of the output directory.
+    Local controllers count the rounds, and use the round number as the last segment of the output directory.
     """
     given = data_of(ready).get("input")
     found = re.search(r"/(\d{1,9})/?$", str(given.get("outputDir"))) if isinstance(given, dict) else None

@@ -1,8 +1,11 @@
-"""`Tunnel`: runs beside a local controller, and adds what that cannot do: TLS, and a token that is renewed.
+"""`Tunnel`: a proxy beside a local controller that adds TLS and token rotation, which the local controller lacks.
 
-A local controller reads its environment once, and a restart costs it the round in progress. So the tunnel adds the
-current token to each handshake. When the token changes, it ends the connection, and the local controller reconnects.
-Every client of the tunnel can act as the node, so it must listen where only the local controller reaches it.
+A local controller reads its environment only at startup, and restarting it to pick up a new token would lose the round
+in progress. So the tunnel adds the current token to each WebSocket handshake. When the token changes, the tunnel closes
+the connection, and the local controller reconnects.
+
+Any client of the tunnel can act as the node. The tunnel must therefore listen on an address that only the local
+controller can reach.
 """
 
 from __future__ import annotations
@@ -18,7 +21,7 @@ from pathlib import Path
 _log = logging.getLogger(__name__)
 
 SILENCE = 30.0  # seconds after which the link counts as dead; the manager pings every 10 s
-POLL = 10.0  # seconds between reads of the token; the kubelet renews it at least two minutes before it expires
+POLL = 10.0  # seconds between reads of the token file; the kubelet renews a token at least two minutes before expiry
 _NODE_NAME = re.compile(rb"^Node-Name:[^\r\n]*", re.IGNORECASE | re.MULTILINE)
 _CHUNK = 1 << 16
 _FAILURES = (OSError, EOFError, ValueError, asyncio.LimitOverrunError)
@@ -26,10 +29,11 @@ _FAILURES = (OSError, EOFError, ValueError, asyncio.LimitOverrunError)
 
 @dataclass(frozen=True, slots=True)
 class Tunnel:
-    """Forwards connections to the manager at `host` and `port`. Both files are read for each connection.
+    """Forwards connections to the manager at `host` and `port`.
 
-    The manager must present the certificate in the PEM file `certificate`. Its names are not checked, so every address
-    that leads to the manager works. The file `token` has the token of the node.
+    The manager must present the certificate in the PEM file `certificate`. The host names in the certificate are not
+    checked, so any address that reaches the manager works. The file `token` contains the node's token. Both files are
+    read again for each connection.
     """
 
     host: str
@@ -67,7 +71,7 @@ class Tunnel:
             for task in done:
                 task.result()
             if down not in done:
-                # A local controller never repeats a report, so deliver all that it sends until it hangs up.
+                # A local controller never sends a report twice, so keep forwarding its data until it disconnects.
                 down.cancel()
                 to_node.write_eof()
                 async with asyncio.timeout(SILENCE):
@@ -81,7 +85,10 @@ class Tunnel:
             await asyncio.gather(up, down, renewal, return_exceptions=True)
 
     async def _copy_answer(self, from_manager: asyncio.StreamReader, to_node: asyncio.StreamWriter) -> None:
-        """Copy until the manager hangs up or is silent. Log the status, which a local controller does not."""
+        """Copy the manager's response to the node until the manager disconnects or stays silent for too long.
+
+        The HTTP status line is logged here because the local controller does not log it.
+        """
         status = await asyncio.wait_for(from_manager.readuntil(b"\r\n"), SILENCE)
         _log.info("the manager at %s:%d answers %s", self.host, self.port, status.decode().strip())
         to_node.write(status)
@@ -100,7 +107,7 @@ class Tunnel:
     def _tls(self) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname = False
-        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # the certificate need not be that of an authority
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # trust the certificate even if it is not a root CA
         context.load_verify_locations(cadata=self.certificate.read_text())
         return context
 

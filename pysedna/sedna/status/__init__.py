@@ -1,5 +1,6 @@
-"""What is wrong with the Sedna jobs of a cluster, and what to do: the manager's status page and `pysedna status`.
+"""Diagnoses problems with the Sedna jobs of a cluster, for the manager's status page and for `pysedna status`.
 
-`observe` turns API objects into a `Snapshot`, and `diagnose` finds the causes in it; both are pure. The page gets its
-snapshots from the caches of a manager (`manager_view`), the command from the API server (`cluster_view`).
+`observe` turns API objects into a `Snapshot`, and `diagnose` finds the problems in a snapshot. Neither module does I/O.
+The status page builds its snapshots from the informer caches of a manager (`manager_view`). The command builds its
+snapshot by reading from the API server (`cluster_view`).
 """

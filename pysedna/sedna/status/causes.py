@@ -1,7 +1,8 @@
-"""Finds out why a job does not run. Pure.
+"""Finds out why a job does not run. Does no I/O.
 
-The answer is in the job's conditions and in the state of its pods, in the words of the controller, the API server, the
-scheduler or the kubelet. `refusals` recognizes causes in these words that several jobs can have in common.
+The causes are taken from the job's conditions and the status of its pods, which contain messages from the controller,
+the API server, the scheduler or the kubelet. The module `refusals` searches these messages for causes that can affect
+several jobs.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from pysedna.sedna.jobs.reconcile.conditions import PAUSE
 from pysedna.sedna.status.refusals import shared_causes
 from pysedna.sedna.status.snapshot import ENDED, TERMINATING, Condition, Finding, Job, Node, Worker
 
-FAILED_FOR = 24 * 3600.0  # a job that failed longer ago is history, not news
+FAILED_FOR = 24 * 3600.0  # seconds for which a failed job is reported as a problem
 WARNING_GRACE = 60.0  # seconds for which warnings about a new pod are normal
 
 SEE_EVENTS = "Look at the job's events to find out more."
@@ -33,7 +34,7 @@ _ADVICE = {
     "InputsChanged": "The workers keep the inputs with which they started. Let them finish, or create the job again.",
     "AwayFromDataset": "Correct the node in the job's template or in the Dataset, unless both nodes have the file.",
 }
-_PROBLEMS = ("Pending", "InputsChanged", "AwayFromDataset")  # types of conditions
+_PROBLEMS = ("Pending", "InputsChanged", "AwayFromDataset")  # the condition types that indicate a problem
 _SPEC = ("InvalidSpec", "NoTrainingWorkers", "NameTooLong", "InvalidName", "PortClash")
 _WORKER_PROBLEMS = {
     "CrashLoopBackOff": ("keeps crashing", "Read the log of the last run to see why it ended."),
@@ -45,16 +46,19 @@ _WORKER_PROBLEMS = {
 
 
 def causes(job: Job, nodes: Mapping[str, Node], now: float) -> list[Finding]:
-    """What is wrong with a job. Causes that several jobs share have the same id. `nodes`: by name, if known."""
+    """Return the findings for a job. A cause that affects several jobs has the same finding id for each job.
+
+    :param nodes: the cluster's nodes by name, or an empty mapping if the nodes are unknown.
+    """
     if job.state in ENDED:
         return list(_end_findings(job, now))
-    if job.paused:  # its conditions are out of date, but the state of its pods is not
+    if job.paused:  # the conditions of a paused job are not updated, so only its pods are examined
         return [_pause(job), *(finding for worker in job.workers for finding in _worker(job, worker, nodes, now))]
     found = [
         finding for condition in job.conditions if condition.type in _PROBLEMS for finding in _condition(job, condition)
     ]
     found += [finding for worker in job.workers for finding in _worker(job, worker, nodes, now)]
-    if not found:  # the condition Failed of a service mostly repeats what its pods say
+    if not found:  # only a fallback, because a service's Failed condition usually repeats the problems of its pods
         found = [
             finding
             for condition in job.conditions
@@ -72,7 +76,7 @@ def _pause(job: Job) -> Finding:
 
 
 def _failures(job: Job) -> Iterator[Finding]:
-    """A round that fails again and again looks healthy during each attempt."""
+    """Yield a finding if the current round has failed repeatedly. Such a job looks healthy during each attempt."""
     if job.round is not None and job.round.failures > 1 and (last := job.round.failure) is not None:
         title = f"The current round of {job.name} has failed {job.round.failures} times"
         yield job_finding(job, title, last.message, f"The manager keeps trying. {SEE_EVENTS}", since=last.since)
@@ -136,7 +140,7 @@ def _worker_problems(job: Job, worker: Worker) -> Iterator[Finding]:
 
 
 def lost_node(node: Node, job: Job | None = None) -> Finding:
-    """The finding for a node that is not ready, and for a job with a worker on it."""
+    """Return the finding for a node that is not ready. If `job` is given, the finding lists it as affected."""
     title = f"Node {node.name} is not ready"
     advice = "Check its power, its network and its kubelet"
     advice += " (EdgeCore). Workers there may still be running, so jobs wait until it is back or has been deleted."
@@ -151,14 +155,14 @@ def _missing_node(worker: Worker, job: Job) -> Finding:
 
 
 def worker_finding(job: Job, worker: Worker, title: str, advice: str) -> Finding:
-    """A finding that concerns only this worker."""
+    """Return a finding that concerns only this worker."""
     message = worker.message
     if worker.restarts:
         message += f" ({worker.restarts} restart{'s' if worker.restarts > 1 else ''})"
     command: Sequence[str] = ("kubectl", "describe", "pod", worker.pod, "-n", job.namespace)
     if worker.reason == "CrashLoopBackOff" and worker.container:
         command = ("kubectl", "logs", worker.pod, "-n", job.namespace, "-c", worker.container, "--previous")
-    elif worker.state == "starting" and worker.container and not worker.reason:  # an init container runs
+    elif worker.state == "starting" and worker.container and not worker.reason:  # an init container is running
         command = ("kubectl", "logs", worker.pod, "-n", job.namespace, "-c", worker.container)
     return Finding(f"{job.id}/{worker.pod}", title, message, advice, command, worker.since, worker.node, (job.id,))
 
@@ -166,11 +170,11 @@ def worker_finding(job: Job, worker: Worker, title: str, advice: str) -> Finding
 def job_finding(
     job: Job, title: str, message: str, advice: str, *, since: str, node: str = "", ended: bool = False
 ) -> Finding:
-    """A finding that concerns only this job."""
+    """Return a finding that concerns only this job."""
     command = ("kubectl", "describe", job.kind.lower(), job.name, "-n", job.namespace)
     return Finding(f"{job.id}: {title}", title, message, advice, command, since, node, (job.id,), ended=ended)
 
 
 def worker_name(worker: Worker) -> str:
-    """The role of a worker, to begin a sentence with."""
+    """Return the role of a worker, capitalized for use at the start of a sentence."""
     return worker.role[:1].upper() + worker.role[1:]

@@ -1,4 +1,4 @@
-"""A snapshot of the cluster from the API server, for users who have a kubeconfig and reach no manager."""
+"""Builds a snapshot directly from the API server, for users who have a kubeconfig but cannot reach a manager."""
 
 from __future__ import annotations
 
@@ -36,10 +36,10 @@ from pysedna.sedna.status.snapshot import Leader, Node, Server, Snapshot, Unread
 
 LEASE = ObjectKey("pysedna-system", "pysedna-manager")
 TAKEOVER = 5.0  # seconds that a standby may need to acquire a lease that has expired
-LONGEST = 60.0  # seconds for which the lease is observed at most
+LONGEST = 60.0  # maximum seconds for which the lease is observed
 POLL = 0.5  # seconds between two reads of the lease
-MOST = 500  # events per namespace
-BRIEFLY = 5.0  # seconds to wait for events: the page of a manager and its shutdown wait for them
+MOST = 500  # maximum number of events to list per namespace
+BRIEFLY = 5.0  # request timeout in seconds; it is short because the status page and a manager's shutdown must wait
 
 
 def read_cluster(
@@ -49,16 +49,19 @@ def read_cluster(
     *,
     lease_namespace: str | None = None,
 ) -> Snapshot:
-    """Read the jobs in these namespaces (none: in all), their pods, the nodes and the Lease of the managers.
+    """Read the jobs, their pods, the nodes and the managers' Lease, and return them as a snapshot.
 
-    `job_kinds` are the kinds that the cluster is expected to serve. Other kinds of jobs in the category `sedna` are
-    read too, because the manager may have plug-ins that this machine does not have.
+    Blocks until the Lease is renewed or expires.
 
-    Without `lease_namespace`, the Lease is looked for where `deploy/` puts it, and then in the client's namespace.
+    Raises the errors of the Kubernetes client if pods or the jobs of Sedna's built-in kinds cannot be read. If the user
+    may not list a plug-in's kind, that kind is reported in `Snapshot.unchecked`. Anything else that cannot be read is
+    left out of the snapshot.
 
-    Raises the errors of the client if pods or the jobs of Sedna's own kinds cannot be read. A plug-in's kind that the
-    user may not list is reported as `unchecked`. What else cannot be read is left out. Blocks until the lease is
-    renewed or expires.
+    :param job_kinds: the kinds that the cluster is expected to serve. Other job kinds in the category `sedna` are read
+        too, because the manager may have plug-ins that are not installed on this machine.
+    :param namespaces: the namespaces to read. An empty sequence means all namespaces.
+    :param lease_namespace: the namespace of the Lease. By default, the Lease is looked up in the namespace that the
+        manifests in `deploy/` use, and then in the client's namespace.
     """
     places = [lease_namespace] if lease_namespace else [LEASE.namespace, client.namespace]
     leaders = (_leader(client, LEASE._replace(namespace=place)) for place in places)
@@ -98,7 +101,7 @@ def read_cluster(
 
 
 def _other_job_kinds(client: Client, known: Sequence[GroupVersionKind]) -> list[GroupVersionKind]:
-    """The kinds in the category `sedna`, except for Model, Dataset and any version of the known kinds."""
+    """Return the kinds in the category `sedna`, except for Model, Dataset and any version of the `known` kinds."""
     skipped = {(kind.group, kind.kind) for kind in (*known, MODEL, DATASET)}
     return [
         GroupVersionKind(info.api_version, info.kind)
@@ -108,9 +111,10 @@ def _other_job_kinds(client: Client, known: Sequence[GroupVersionKind]) -> list[
 
 
 def server_time(client: Client) -> float:
-    """Return the Unix time of the API server, or that of this machine if the server does not tell.
+    """Return the Unix time of the API server, or the local time if the server's time is unavailable.
 
-    Every user may create a SelfSubjectReview (Kubernetes 1.28). The server stamps it with its time and stores nothing.
+    The time is taken from the creationTimestamp of a SelfSubjectReview (Kubernetes 1.28). Every user may create such a
+    review, and the server does not store it.
     """
     review = b'{"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}'
     path = "/apis/authentication.k8s.io/v1/selfsubjectreviews"
@@ -122,7 +126,10 @@ def server_time(client: Client) -> float:
 
 
 def read_warnings(client: Client, namespaces: Sequence[str]) -> Warnings:
-    """Ask for the latest warnings about pods, which say why they do not start. Empty if they cannot be read."""
+    """Return the latest Warning event of each pod, or an empty mapping if the events cannot be read.
+
+    The events often explain why a pod does not start.
+    """
     selector = "type=Warning,involvedObject.kind=Pod"
     events: list[Object] = []
     try:
@@ -135,7 +142,8 @@ def read_warnings(client: Client, namespaces: Sequence[str]) -> Warnings:
 
 
 def _read(client: Client, kind: tuple[str, str], namespaces: Sequence[str], label: str | None = None) -> list[Object]:
-    resource = client.resource(kind).with_managed_fields(kind not in (POD, DATASET))  # they tell when a job was edited
+    # The managedFields of a job show when the job was edited.
+    resource = client.resource(kind).with_managed_fields(kind not in (POD, DATASET))
     return [obj for place in namespaces or (None,) for obj in resource.iterate(namespace=place, label_selector=label)]
 
 
@@ -158,9 +166,12 @@ def _datasets(client: Client, namespaces: Sequence[str]) -> list[Object]:
 
 
 def _leader(client: Client, key: ObjectKey) -> Leader | None:
-    """Who leads, from the Lease. None if that cannot be read: the managers may use another one.
+    """Return the leader according to a Lease, or None if the Lease cannot be read.
 
-    The times in a Lease come from the leader's clock. So, like a candidate, this only observes whether they change.
+    An unreadable Lease does not mean that there is no leader, because the managers may use a different Lease.
+
+    The timestamps in a Lease come from the leader's clock, which may differ from the local clock. So, like a candidate
+    in a leader election, this function only observes whether the Lease changes.
     """
     leases = client.resource("coordination.k8s.io/v1", "Lease")
     try:

@@ -1,7 +1,8 @@
-"""`diagnose`: finds out what is wrong in a snapshot. Pure.
+"""`diagnose`: finds the problems in a snapshot. Does no I/O.
 
-There is one finding per cause, however many jobs it affects. `causes` explains a single job; here the explanations are
-put together, with what is wrong with the API server, the managers and the nodes, and with what is `overdue`.
+There is one finding per cause, regardless of how many jobs the cause affects. The module `causes` explains the problems
+of a single job. This module merges the findings of all jobs. It also adds the problems of the API server, the managers
+and the nodes, and the findings of the module `overdue`.
 """
 
 from __future__ import annotations
@@ -17,15 +18,18 @@ from pysedna.sedna.status.causes import causes, lost_node
 from pysedna.sedna.status.overdue import overdue
 from pysedna.sedna.status.snapshot import ENDED, ControllerLoad, Finding, Link, Server, Snapshot
 
-LEADERLESS = 30.0  # seconds; a change of leaders takes less
-GRACE = 60.0  # seconds that a node may be away before that is a problem, unless it has workers
-BEHIND = 30.0  # seconds that a job may wait for its reconcile
+LEADERLESS = 30.0  # seconds without a leader before that is reported; a normal change of leaders is faster
+GRACE = 60.0  # seconds before a node that is not ready or disconnected is reported, unless a job needs the node
+BEHIND = 30.0  # seconds that a job may wait in the work queue before the controller is reported as slow
 
 
 def diagnose(snapshot: Snapshot, now: float) -> list[Finding]:
-    """What is wrong at the Unix time `now`: first what stops everything, last the jobs that have failed for good."""
+    """Return the findings for a snapshot at the Unix time `now`.
+
+    Findings that block all jobs come first, and findings about jobs that have failed permanently come last.
+    """
     if not snapshot.api.ok:
-        now = min(now, unix_time(snapshot.api.since, now))  # nothing is known about the time since then
+        now = min(now, unix_time(snapshot.api.since, now))  # the snapshot only shows the state up to the outage
     nodes = {node.name: node for node in snapshot.nodes}
     found: dict[str, Finding] = {}
     for job in snapshot.jobs:
@@ -44,7 +48,10 @@ def diagnose(snapshot: Snapshot, now: float) -> list[Finding]:
 
 
 def _add(found: dict[str, Finding], new: Finding) -> None:
-    """Add a finding, or its jobs to the one with the same cause, which began when the first of them was affected."""
+    """Add a finding, or merge it into an existing finding with the same id.
+
+    The merged finding lists the jobs of both findings, and has the earlier of the two start times.
+    """
     old = found.get(new.id)
     if old is None:
         found[new.id] = new
@@ -56,7 +63,7 @@ def _add(found: dict[str, Finding], new: Finding) -> None:
 
 
 def _managers(snapshot: Snapshot, now: float) -> Iterator[Finding]:
-    """What keeps the managers from their work."""
+    """Yield findings for the problems that keep the managers from working."""
     api, leader = snapshot.api, snapshot.leader
     if not api.ok:
         title = "The API server does not respond"
@@ -75,7 +82,7 @@ def _managers(snapshot: Snapshot, now: float) -> Iterator[Finding]:
 
 
 def _unreadable(api: Server) -> Iterator[Finding]:
-    """The kinds that the API server does not serve, and those that the manager has no permission to read."""
+    """Yield findings for kinds that the API server does not serve, and for kinds that the manager may not read."""
     missing, forbidden = (
         [resource for resource in api.unreadable if resource.missing is gone] for gone in (True, False)
     )
@@ -99,7 +106,7 @@ def _unreadable(api: Server) -> Iterator[Finding]:
 
 
 def _unchecked(snapshot: Snapshot) -> Iterator[Finding]:
-    """The kinds of jobs that the user may not list. Without a finding, their jobs would seem to be healthy."""
+    """Yield a finding for each job kind that the user may not list. Otherwise those jobs would appear to be healthy."""
     for kind in snapshot.unchecked:
         title = f"Jobs of the kind {kind.name} were not checked"
         advice = "Ask for the permission to list them, or use --namespace to check a namespace in which you have it."
@@ -115,7 +122,10 @@ def _behind(controller: ControllerLoad, now: float) -> Finding:
 
 
 def _datasets(snapshot: Snapshot) -> Iterator[Finding]:
-    """Datasets that have no samples or are not sent. Their other problems are named by the jobs that cannot start."""
+    """Yield findings for Datasets that have no samples or cannot be sent to their node.
+
+    Other problems with a Dataset are reported through the jobs that cannot start because of them.
+    """
     unfinished = {job.id for job in snapshot.jobs if job.state not in ENDED}
     for dataset in snapshot.datasets:
         if dataset.ready.reason == NO_SAMPLES:
@@ -132,7 +142,7 @@ def _datasets(snapshot: Snapshot) -> Iterator[Finding]:
 
 
 def _nodes(snapshot: Snapshot, now: float) -> Iterator[Finding]:
-    """Nodes that are away, also those without workers."""
+    """Yield findings for nodes that are not ready or are disconnected, including nodes without workers."""
     jobs = [job for job in snapshot.jobs if job.state not in ENDED]
     listed = [job.disconnected for job in jobs] + [dataset.disconnected for dataset in snapshot.datasets]
     cut = {name: Link(False, since) for nodes in listed for name, since in nodes.items()}
@@ -148,7 +158,7 @@ def _nodes(snapshot: Snapshot, now: float) -> Iterator[Finding]:
 
 
 def _connection_findings(snapshot: Snapshot, links: Mapping[str, Link]) -> Finding:
-    """One finding for all local controllers: if several do not connect, it is mostly for the same reason."""
+    """Return a single finding for all disconnected local controllers, because they usually have the same cause."""
     names, waiting = ", ".join(links), sum(link.waiting for link in links.values())
     title = f"The local controller of {names} is not connected"
     if len(links) > 1:

@@ -38,24 +38,29 @@ from pysedna.sedna.status.web import StatusPage
 
 _log = logging.getLogger(__name__)
 IDLE = 60.0
-BRIEF = 3.0  # seconds; shorter failures are normal when the API server ends its watches
+BRIEF = 3.0  # seconds for which a failing watch is ignored; short failures are normal when the API server ends a watch
 WARNINGS_INTERVAL = 30.0  # seconds between two requests for the warnings about pods
-EDITS = 10  # jobs per snapshot that are read to find out when they were edited
-_DOWN = ("refused", "connection", "tls", "unavailable")  # kinds of failures if the API server does not work
-_ANSWERS = ("unauthorized", "forbidden", "not found", "scope")  # kinds of failures that an admin must fix
+EDITS = 10  # maximum number of jobs that are fetched per snapshot to find out when they were edited
+_DOWN = ("refused", "connection", "tls", "unavailable")  # informer failures which mean that the API server is down
+_ANSWERS = ("unauthorized", "forbidden", "not found", "scope")  # informer failures that an administrator must fix
 
 Links = Callable[[], Mapping[str, NodeStatus]]
-FIRST = 1.0  # seconds that the first reader waits for the nodes
+FIRST = 1.0  # maximum seconds to wait for the Node informer to sync after it is started
 
 
 class ManagerView:
-    """Describes what a manager knows. Thread-safe.
+    """Builds snapshots from the state of a running manager. Thread-safe.
 
-    `namespaces`: those that it caches (none: all). `links`: returns the edge nodes, if it serves them while it leads.
+    As a runnable of the manager, the view only takes periodic samples, which needs no API requests. Requests are made
+    only on behalf of `snapshot`:
 
-    As a runnable it takes samples, without requests. All else is done only for `snapshot`: the nodes are watched until
-    it has not been called for `IDLE` seconds, warnings about pods are requested if some do not start, and a job is
-    read if its status lags behind its spec.
+    - Nodes are watched until `snapshot` has not been called for `IDLE` seconds.
+    - Warning events about pods are listed if some pods do not start.
+    - A job is fetched if its status lags behind its spec.
+
+    :param namespaces: the namespaces that the manager caches. An empty sequence means all namespaces.
+    :param links: returns the status of the edge nodes, and is called only while the manager leads. Pass None if the
+        manager does not serve edge nodes.
     """
 
     name = "status"
@@ -68,7 +73,7 @@ class ManagerView:
         self._lock = threading.Lock()
         self._samples = Samples()
         self._warnings: Warnings = {}
-        self._edits: dict[tuple[str, int], str] = {}  # by uid and generation
+        self._edits: dict[tuple[str, int], str] = {}  # the time of each edit, by job UID and generation
         self._warnings_read_at = 0.0
         self._is_running = False
         self._called = 0.0
@@ -79,14 +84,14 @@ class ManagerView:
         while not stop.wait(INTERVAL):
             try:
                 self._sample()
-            except Exception:  # noqa: BLE001 - the page is no reason to stop the manager
+            except Exception:  # noqa: BLE001 - a bug in the status page must not stop the manager
                 _log.exception("cannot take a sample for the status page")
         with self._lock:
             self._is_running = False
             self._nodes.stop()
 
     def snapshot(self) -> Snapshot:
-        """What is known now."""
+        """Return a snapshot of the current state."""
         with self._lock:
             self._called = time.monotonic()
             nodes = self._nodes.list() if self._is_running else []
@@ -123,7 +128,7 @@ class ManagerView:
                 self._rows = JobRows()
 
     def _managers(self, now: float) -> tuple[Server, Leader, dict[str, Link]]:
-        """The API server, the leader and the edge nodes, and since when they are as they are."""
+        """Return the state of the API server, the leader and the edge connections, each with its last change time."""
         api = server_of([informer.status() for informer in self._manager.informers.informers()], self._samples, now)
         name, since = self._manager.leader()
         noticed = self._samples.since("leader", name, now)
@@ -138,7 +143,11 @@ class ManagerView:
         return datasets_of(self._manager.informers.informer(DATASET).lister.list(), jobs)
 
     def _with_edits(self, jobs: Sequence[Job], pairs: Pairs, *, may_ask: bool) -> tuple[Job, ...]:
-        """Add when jobs with a new spec were edited. The caches lack the managedFields, which tell."""
+        """Return the jobs with `edited` set on each job whose status lags behind its spec.
+
+        The time of an edit is in managedFields, which the informer caches strip. So these jobs are fetched from the API
+        server.
+        """
         edited = {(job.uid, job.generation): job for job, _ in pairs if has_new_spec(job)}
         self._edits = {version: at for version, at in self._edits.items() if version in edited}
         with suppress(InformersError):
@@ -158,7 +167,10 @@ class ManagerView:
 
 
 def add_status_page(manager: Manager, *, namespaces: Sequence[str] = (), links: Links | None = None) -> None:
-    """Let a manager serve the status page at /. Add its controllers first. See `ManagerView` for the arguments."""
+    """Make a manager serve the status page at /.
+
+    Call this function after adding the manager's controllers. See `ManagerView` for the arguments.
+    """
     view = ManagerView(manager, namespaces=namespaces, links=links)
     web = StatusPage(view.snapshot)
     manager.add_page("/", web.page)
@@ -167,7 +179,7 @@ def add_status_page(manager: Manager, *, namespaces: Sequence[str] = (), links: 
 
 
 def server_of(caches: Sequence[InformerStatus], samples: Samples, now: float) -> Server:
-    """The API server, as the manager's caches see it."""
+    """Return the health of the API server, derived from the status of the manager's informers."""
     unreadable, down = [], []
     for cache in caches:
         for source in cache.sources:
@@ -184,9 +196,10 @@ def server_of(caches: Sequence[InformerStatus], samples: Samples, now: float) ->
 
 
 def events_of(occurrences: Sequence[tuple[float, EventRecord]], jobs: Container[str]) -> tuple[Event, ...]:
-    """What controllers reported, newest first. The same message about the same object is listed once, with a count.
+    """Return the events that the controllers recorded, newest first. Identical events are listed once, with a count.
 
-    `jobs`: the ids of the jobs that exist. What concerns other objects has their names in the message.
+    :param jobs: the ids of the existing jobs. If an event is about any other object, the object's kind and name are
+        prepended to the message.
     """
     found: dict[EventRecord, Event] = {}
     for at, what in reversed(occurrences):
@@ -203,9 +216,10 @@ def events_of(occurrences: Sequence[tuple[float, EventRecord]], jobs: Container[
 
 
 class NodeCache:
-    """Watches the nodes from when they are first read until `stop`.
+    """A cache of the cluster's Nodes. The watch starts with the first call to `list`, and runs until `stop`.
 
-    A manager works without the permission to read nodes, so this is not one of its own caches. Not thread-safe.
+    This cache is separate from the manager's informers, because the manager must also work without permission to read
+    Nodes. Not thread-safe.
     """
 
     def __init__(self, client: Client) -> None:
@@ -213,7 +227,7 @@ class NodeCache:
         self._factory: SharedInformerFactory | None = None
 
     def list(self) -> list[Object]:
-        """The nodes as last seen; empty if they cannot be read."""
+        """Return the cached Nodes, or an empty list if they cannot be read."""
         if self._factory is None:
             self._factory = SharedInformerFactory(self._client)
             self._factory.informer("v1", "Node", transform=small_node)
@@ -223,7 +237,7 @@ class NodeCache:
         return self._factory.informer("v1", "Node").lister.list()
 
     def stop(self) -> None:
-        """Stop watching until the nodes are read again."""
+        """Stop the watch. The next call to `list` starts it again."""
         if self._factory is not None and not self._factory.stop(2.0):
             _log.warning("the watch of the nodes is still ending")
         self._factory = None

@@ -1,7 +1,7 @@
-"""Turns API objects into the parts of a `Snapshot`. Pure.
+"""Turns API objects into the parts of a `Snapshot`. Does no I/O.
 
-The status page needs no login. So it contains no pod templates, and of messages neither credentials in
-URLs nor more than `LIMIT` characters.
+The status page requires no login, so a snapshot contains no pod templates. Credentials in URLs are removed from
+messages, and messages are truncated to `LIMIT` characters.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ from pysedna.sedna.status.snapshot import (
 
 LIMIT = 1000
 EDGE = "node-role.kubernetes.io/edge"
-CRASHING = 600.0  # seconds that a container has to run until its kubelet forgets earlier crashes
+CRASHING = 600.0  # seconds that a container has to run before the kubelet resets its crash backoff
 ENDS: Mapping[str, State] = {"Succeeded": "succeeded", "Failed": "failed"}
 ROLES = {
     "aggregation": "aggregator",
@@ -57,26 +57,26 @@ ROLES = {
 STUCK = 30.0
 _STATES: Mapping[PodState, WorkerState] = {
     PodState.WAITING: "starting",
-    PodState.STOPPING: "starting",  # it will be replaced
+    PodState.STOPPING: "starting",  # a terminating pod is about to be replaced
     PodState.RUNNING: "running",
     PodState.SUCCEEDED: "succeeded",
     PodState.FAILED: "failed",
 }
 
 Warnings = Mapping[str, tuple[str, str]]
-"""Reason and message of the latest warning about each pod, by its uid."""
+"""Maps the UID of each pod to the reason and message of its latest Warning event."""
 Pairs = list[tuple[Object, list[Object]]]
-"""Jobs, each with the pods whose labels have its name."""
+"""A list of jobs, each paired with the pods that are labeled with the job's name."""
 
 
 def clean(message: object) -> str:
-    """A message without the credentials that URLs in it may contain, and not too long."""
+    """Return a message with credentials removed from its URLs, truncated to `LIMIT` characters."""
     text = redact(str(message or ""))
     return text if len(text) <= LIMIT else text[: LIMIT - 3] + "..."
 
 
 def is_stuck(jobs: Iterable[Job], now: float) -> bool:
-    """Whether a pod has not started for a while, and it is unknown why. The events of the pod may tell."""
+    """Return whether any pod has been starting for `STUCK` seconds with no known reason. Its events may explain why."""
     return any(
         worker.state == "starting" and not worker.reason and now - unix_time(worker.since, now) > STUCK
         for job in jobs
@@ -85,7 +85,11 @@ def is_stuck(jobs: Iterable[Job], now: float) -> bool:
 
 
 def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) -> Job:
-    """A job or service with its workers. `pods`: those whose labels have its name; `now`: the Unix time."""
+    """Return the `Job` for a job or service, including its workers.
+
+    :param pods: the pods that are labeled with the job's name.
+    :param now: the current Unix time.
+    """
     status = obj.get("status") or {}
     stored = status.get("conditions") or ()
     created = str(obj.creation_timestamp or "")
@@ -118,7 +122,7 @@ def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) 
 
 
 def _dataset_names(spec: Mapping[str, Any]) -> tuple[str, ...]:
-    """The Datasets that a spec names. In a custom kind of job, these fields may have any type."""
+    """Return the names of the Datasets that a spec refers to. In a custom job kind, the fields may have any type."""
     workers = spec.get("trainingWorkers")
     parts = (spec, *(workers if isinstance(workers, Sequence) else ()))
     references = (part.get("dataset") for part in parts if isinstance(part, Mapping))
@@ -126,18 +130,21 @@ def _dataset_names(spec: Mapping[str, Any]) -> tuple[str, ...]:
 
 
 def has_new_spec(job: Object) -> bool:
-    """Whether the status of a job is that of an earlier spec. Sedna's own definitions drop the field that tells."""
+    """Return whether the status of a job describes an earlier generation of its spec.
+
+    With upstream Sedna's CRDs, the API server prunes `status.observedGeneration`, so the result is always False.
+    """
     return bool(0 < ((job.get("status") or {}).get("observedGeneration") or 0) < job.generation)
 
 
 def edit_time(obj: Object) -> str:
-    """When the spec was last written; empty if the object was read without its managedFields."""
+    """Return when the spec was last written, or an empty string if the object was read without its managedFields."""
     entries = obj["metadata"].get("managedFields") or ()
     return max((entry.get("time") or "" for entry in entries if "f:spec" in (entry.get("fieldsV1") or ())), default="")
 
 
 def stopping_pods(pods: Iterable[Object], kinds: Iterable[str]) -> tuple[StoppingPod, ...]:
-    """The workers of these kinds of jobs that are being deleted, the longest overdue first."""
+    """Return the terminating worker pods of the given job kinds, sorted by the end of their grace period."""
     kind_by_label = {labels.name_label(kind): kind for kind in kinds}
     found = [
         StoppingPod(
@@ -157,7 +164,11 @@ def stopping_pods(pods: Iterable[Object], kinds: Iterable[str]) -> tuple[Stoppin
 
 
 def datasets_of(datasets: Iterable[Object], jobs: Iterable[Job]) -> tuple[Dataset, ...]:
-    """The Datasets that have no samples, that do not reach their local controller, or that trigger a training."""
+    """Return the Datasets that matter for a diagnosis.
+
+    These are the Datasets that have no samples, that cannot be sent to their local controller, or that an incremental
+    or lifelong learning job uses.
+    """
     users: dict[tuple[str, str], dict[str, Job]] = {}
     for job in jobs:
         for name in job.datasets:
@@ -174,7 +185,7 @@ def datasets_of(datasets: Iterable[Object], jobs: Iterable[Job]) -> tuple[Datase
 
 
 def node_of(obj: Object, link: Link | None = None) -> Node:
-    """A node. `link`: its connection to the manager."""
+    """Return the `Node` for an API object. `link` is the connection of the node's local controller to the manager."""
     ready = _find(obj, "Ready") or {}
     since = str(ready.get("lastTransitionTime") or obj.creation_timestamp or "")
     is_ready = ready.get("status") == "True"
@@ -183,7 +194,7 @@ def node_of(obj: Object, link: Link | None = None) -> Node:
 
 
 def small_node(obj: Object) -> Object:
-    """A node with only what `node_of` reads. Images and addresses are most of its size."""
+    """Return a Node with only the fields that `node_of` reads. Images and addresses make up most of a full Node."""
     names = ("name", "uid", "resourceVersion", "creationTimestamp")
     metadata: dict[str, Any] = {name: obj.metadata.get(name) for name in names}
     metadata["labels"] = {EDGE: obj.labels[EDGE]} if EDGE in obj.labels else {}
@@ -194,7 +205,7 @@ def small_node(obj: Object) -> Object:
 
 
 def warnings_of(events: Iterable[Object]) -> Warnings:
-    """The latest warning about each pod."""
+    """Return the reason and message of the latest event about each pod, by pod UID."""
     found: dict[str, tuple[str, tuple[str, str]]] = {}
     for event in events:
         uid = str((event.get("involvedObject") or {}).get("uid") or "")
@@ -211,7 +222,7 @@ def _condition(condition: Mapping[str, Any]) -> Condition:
 
 
 def _state(status: Mapping[str, Any], conditions: Sequence[Condition], created: str) -> tuple[State, str]:
-    """The state of a job, and since when. A service has no phase: it never ends."""
+    """Return the state of a job and the time at which it began. A service never ends, so it has no `status.phase`."""
     ended = ENDS.get(str(status.get("phase")))
     if ended is not None:
         kinds = ("Failed",) if ended == "failed" else ("Complete", "Completed")
@@ -240,7 +251,11 @@ def _round(obj: Object, conditions: Sequence[Mapping[str, Any]]) -> Round:
 
 
 def _training(obj: Object, conditions: Sequence[Mapping[str, Any]], base: Mapping[str, Any]) -> Training | None:
-    """None if the spec is invalid, or if Sedna's manager has begun the round: it does not record the used samples."""
+    """Return what the job's next training is waiting for.
+
+    Returns None if the spec is invalid. Also returns None if upstream Sedna's manager began the round, because that
+    manager does not record the number of used samples.
+    """
     try:
         spec = obj.to_dict()["spec"]
         trigger = msgspec.convert(spec["trainSpec"]["trigger"], TrainTrigger)
@@ -253,9 +268,10 @@ def _training(obj: Object, conditions: Sequence[Mapping[str, Any]], base: Mappin
 
 
 def _stage(last: Mapping[str, Any], workers: Sequence[Worker]) -> tuple[State, Condition]:
-    """The state of a job that learns in rounds, and the condition that says so: the last one. The others are history.
+    """Return the state and the current condition of an incremental or lifelong learning job.
 
-    Its reason says what the job waits for. That is a problem of the job, unless a worker has it.
+    Only the last condition describes the current state. Its reason says what the job is waiting for. If that reason is
+    neither a normal wait nor already shown by a worker, the condition is returned as Pending, which marks a problem.
     """
     condition = _condition(last)
     known = {"", "WorkersStarting", "WaitingForResult", *WAITS, *(worker.reason for worker in workers)}
@@ -265,7 +281,10 @@ def _stage(last: Mapping[str, Any], workers: Sequence[Worker]) -> tuple[State, C
 
 
 def _current(kind: str, pods: Sequence[Object]) -> list[Object]:
-    """The pods without those that have been replaced: they are stopping or have failed, and a newer one exists."""
+    """Return the pods that have not been replaced.
+
+    A pod counts as replaced if it is terminating or has failed, and a newer pod exists for the same worker.
+    """
     newest: dict[tuple[str | None, str | None], str] = {}
     for pod in pods:
         worker = labels.worker_of(pod.labels, kind)
@@ -330,7 +349,7 @@ def _worker(pod: Object, role: str, warnings: Warnings, now: float) -> Worker:
 
 
 def _progress(pod: Object) -> str:
-    """How far a pod has come that has not started."""
+    """Return a message that describes how far the startup of a pending pod has progressed."""
     if container := _running_init_container(pod):
         return f"pod {pod.name}: init container {container.get('name')} is still running"
     volumes = [volume.get("hostPath") or {} for volume in (pod.get("spec") or {}).get("volumes") or ()]
@@ -340,15 +359,15 @@ def _progress(pod: Object) -> str:
 
 
 def _running_init_container(pod: Object) -> Mapping[str, Any]:
-    """The last one, because sidecars before it keep running."""
+    """Return the status of the last running init container. Earlier running init containers are sidecars."""
     containers = (pod.get("status") or {}).get("initContainerStatuses") or ()
     return next((container for container in reversed(containers) if "running" in (container.get("state") or ())), {})
 
 
 def _bad_container(pod: Object, now: float) -> Mapping[str, Any]:
-    """The status of the first container that cannot start, or that has crashed and just been started again.
+    """Return the status of the first container that cannot start, or that has crashed and was restarted recently.
 
-    Between two crashes a container runs for a moment, which does not make it healthy.
+    A container in a crash loop runs briefly between two crashes, and must not count as healthy during that time.
     """
     status = pod.get("status") or {}
     for container in container_statuses(status):
@@ -365,7 +384,7 @@ def _bad_container(pod: Object, now: float) -> Mapping[str, Any]:
 
 
 def _last_exit(container: Mapping[str, Any]) -> str:
-    """How a container failed the last time that it ran; empty if it has not."""
+    """Return the exit code and reason of a container's last run, or an empty string if that run did not fail."""
     current, last = (container.get(name) or {} for name in ("state", "lastState"))
     ended = current.get("terminated") or last.get("terminated") or {}
     reason = ended.get("reason")
@@ -374,7 +393,7 @@ def _last_exit(container: Mapping[str, Any]) -> str:
 
 
 def _since(pod: Object) -> str:
-    """Since when a pod has been ready or not, as the kubelet tells; otherwise when it was created."""
+    """Return when a pod's Ready condition last changed, or the pod's creation time if it has no such condition."""
     ready = _find(pod, "Ready") or {}
     since = unix_time(ready.get("lastTransitionTime"), None)
     return str(pod.creation_timestamp or "") if since is None else rfc3339(_cluster_time(pod, since))
@@ -383,7 +402,8 @@ def _since(pod: Object) -> str:
 def _cluster_time(pod: Object, node_time: float) -> float:
     """Convert a Unix time from the clock of a pod's node to that of the API server.
 
-    The kubelet accepts a pod about when it is created. The result is early by as long as the pod waited for a node.
+    The offset between the clocks is estimated by assuming that the kubelet accepted the pod (`status.startTime`) at the
+    moment the pod was created. If the pod first had to wait for a node, the result is too early by that waiting time.
     """
     accepted = unix_time((pod.get("status") or {}).get("startTime"), None)
     return node_time if accepted is None else unix_time(pod.creation_timestamp, accepted) + node_time - accepted
@@ -395,13 +415,13 @@ def _find(obj: Object, type_: str) -> Mapping[str, Any] | None:
 
 
 class JobRows:
-    """Reuses the rows of the last call, because each takes half a millisecond to make. Not thread-safe."""
+    """A cache of `Job` values ("rows"), each of which takes half a millisecond to build. Not thread-safe."""
 
     def __init__(self) -> None:
         self._rows: dict[str, tuple[tuple[str, ...], Job]] = {}
 
     def update(self, pairs: Pairs, warnings: Warnings, now: float) -> tuple[Job, ...]:
-        """The jobs by kind, namespace and name."""
+        """Return the jobs sorted by kind, namespace and name. Rows that are still valid are reused."""
         rows = {}
         for job, pods in pairs:
             versions = (job.resource_version, *(f"{pod.uid} {pod.resource_version}" for pod in pods))
@@ -413,5 +433,5 @@ class JobRows:
 
 
 def _is_settled(job: Job) -> bool:
-    """Whether the row depends neither on the time nor on warnings."""
+    """Return whether a `Job` value can be reused, because it depends neither on the current time nor on warnings."""
     return all(worker.state not in ("starting", "trouble") for worker in job.workers)

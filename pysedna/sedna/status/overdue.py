@@ -1,8 +1,8 @@
-"""Finds what is overdue, whatever the cause. Pure.
+"""Finds jobs and pods that have stayed in one state for too long, whatever the cause. Does no I/O.
 
-Each state of a job or pod is a `Wait` for the next one, with a time limit. Only two things may take any time: the work
-of a running worker, and the wait for a trigger that is not met yet. So a cause that `causes` does not recognize is
-still reported, with what is known and where to look.
+Each state of a job or pod has a time limit for reaching the next state, represented by a `Wait`. Only two states have
+no limit: a worker that is running, and a job that is waiting for its trigger to be met. So a problem that the module
+`causes` does not recognize is still reported, with the known facts and advice on where to look.
 """
 
 from __future__ import annotations
@@ -22,13 +22,15 @@ from pysedna.sedna.status.snapshot import ENDED, Dataset, Finding, Job, Node, Ro
 
 # The time limits, in seconds.
 STOP = 30.0  # for a pod to disappear after its grace period
-UNSEEN = 60.0  # for the manager to take up a job or an edit
+UNSEEN = 60.0  # for the manager to reconcile a new job or an edited spec
 STEP = 120.0  # for a pod to start, and for any step of a round
 SLOW = 600.0  # for downloads, and for all workers of a job to start or to end
 
-COUNT_INTERVAL = 60.0  # seconds between two counts of a local controller
-ROUNDING = 0.2  # the share of the training samples that a local controller may lose without being reported early
-LISTED = 3  # workers per finding
+COUNT_INTERVAL = 60.0  # seconds between two sample counts by a local controller
+# A local controller may count fewer training samples than the manager because of rounding. If losing up to this
+# fraction of the samples could leave the trigger unmet, the training gets the time limit SLOW instead of STEP.
+ROUNDING = 0.2
+LISTED = 3  # maximum number of workers listed in one finding
 
 _MANAGER = ("kubectl", "get", "pods", "-A", "-l", "app=pysedna-manager")
 _STAGES = {stages.TRAIN: "training", stages.EVAL: "evaluation", stages.DEPLOY: "deployment"}
@@ -36,9 +38,9 @@ _STAGES = {stages.TRAIN: "training", stages.EVAL: "evaluation", stages.DEPLOY: "
 
 @dataclass(frozen=True, slots=True)
 class Wait:
-    """Something that should happen within `limit` seconds from `finding.since`, and what to report if it does not.
+    """A step that should happen within `limit` seconds of `finding.since`, and the finding to report if it does not.
 
-    `is_symptom`: any other finding about the job explains it.
+    If `is_symptom` is true, the finding is omitted when the job has another finding, which is taken to be the cause.
     """
 
     finding: Finding
@@ -47,7 +49,10 @@ class Wait:
 
 
 def overdue(snapshot: Snapshot, explained: Iterable[str], now: float) -> list[Finding]:
-    """What has taken too long at the Unix time `now`. `explained`: the ids of the jobs that have other findings."""
+    """Return the findings for all steps that are overdue at the Unix time `now`.
+
+    :param explained: the ids of the jobs that already have other findings.
+    """
     found, named = [], set(explained)
     for wait in sorted(_waits(snapshot), key=lambda wait: wait.is_symptom):
         is_late = now - unix_time(wait.finding.since, math.inf) >= wait.limit
@@ -78,7 +83,7 @@ def _waits(snapshot: Snapshot) -> Iterator[Wait]:
 
 
 def _for_pod_to_stop(pod: StoppingPod, nodes: Mapping[str, Node], jobs: Container[str]) -> Wait:
-    """Pods that stay on the same node share a finding, unless finalizers hold them."""
+    """Return the `Wait` for a terminating pod. Pods on the same node share one finding, unless they have finalizers."""
     command: Sequence[str] = ("kubectl", "describe", "pod", pod.name, "-n", pod.namespace)
     title, message = f"Pod {pod.name} in {pod.namespace} is not removed", f"Finalizers: {', '.join(pod.finalizers)}."
     advice = "Check the controllers that these finalizers belong to."
@@ -112,7 +117,10 @@ def _for_manager(job: Job) -> Iterator[Wait]:
 
 
 def _for_pods_to_start(job: Job, nodes: Mapping[str, Node]) -> Iterator[Wait]:
-    """Those of which `causes` knows nothing: they have no warning, and their node is not known to be away."""
+    """Yield a `Wait` for each starting pod that has no warning and whose node is not known to be missing or not ready.
+
+    The module `causes` reports the other starting pods.
+    """
     for worker in job.workers:
         node = nodes.get(worker.node)
         is_away = bool(worker.node and nodes) and (node is None or not node.ready)
@@ -130,7 +138,10 @@ def _for_pods_to_start(job: Job, nodes: Mapping[str, Node]) -> Iterator[Wait]:
 
 
 def _for_workers(job: Job, stopped: str) -> Iterator[Wait]:
-    """A job without rounds waits for all its workers to start and, once those of one type have ended, to end."""
+    """Yield the `Wait` for a job without rounds.
+
+    First, all workers must start in time. Later, once all workers of one type have ended, the job must end in time.
+    """
     if job.state == "starting":
         detail = next((condition.message for condition in reversed(job.conditions) if condition.message), "")
         title = f"{job.name} has not started yet"
@@ -151,7 +162,7 @@ def _for_workers(job: Job, stopped: str) -> Iterator[Wait]:
 
 
 def _for_stage(job: Job, round: Round, dataset: Dataset | None, stopped: str) -> Iterator[Wait]:
-    """A job that learns in rounds waits for its next state."""
+    """Yield the `Wait` for an incremental or lifelong learning job to reach its next state."""
     if (round.stage, round.type) == (stages.TRAIN, stages.WAITING):
         is_explained = job.state == "starting" or (dataset is not None and dataset.node in job.disconnected)
         if dataset is not None and round.training is not None and not is_explained:
@@ -171,7 +182,7 @@ def _for_stage(job: Job, round: Round, dataset: Dataset | None, stopped: str) ->
         advice = "Read the log of the inference worker, which has not reported that it has loaded the new model."
     elif round.type in stages.AT_WORK and worker is not None:
         if worker.state == "starting" or (worker.state not in ENDED and round.type == stages.RUNNING):
-            return  # it is at work, or its pod has a separate time limit
+            return  # a running worker has no time limit, and `_for_pods_to_start` covers a starting worker
         since, message = max(since, worker.since), f"{message} Pod {worker.pod} is {worker.state}."
         if worker.state == "succeeded":
             node, message = worker.node, f"Pod {worker.pod} has succeeded, but no result has been reported."
@@ -180,7 +191,7 @@ def _for_stage(job: Job, round: Round, dataset: Dataset | None, stopped: str) ->
 
 
 def _for_training(job: Job, training: Training, dataset: Dataset) -> Iterator[Wait]:
-    """A training is due when the samples meet its trigger and its timer allows it."""
+    """Yield the `Wait` for a training, which is due when the samples meet its trigger and its timer allows a start."""
     since, name = max(job.since, dataset.counted), f"Dataset {dataset.name}"
 
     def wait(message: str, advice: str, since: str, limit: float) -> Wait:
@@ -188,7 +199,7 @@ def _for_training(job: Job, training: Training, dataset: Dataset) -> Iterator[Wa
         return Wait(job_finding(job, title, message, advice, since=since, node=dataset.node), limit)
 
     if dataset.ready.reason == NO_SAMPLES:
-        return  # that is reported for the Dataset
+        return  # an empty Dataset has its own finding
     if dataset.samples is None:
         advice = f"Check that the manager serves edge nodes (--edge). {_local_log(dataset.node)}"
         yield wait(f"The samples of {name} have not been counted.", advice, max(since, dataset.ready.since), STEP)
@@ -224,7 +235,11 @@ def _for_training(job: Job, training: Training, dataset: Dataset) -> Iterator[Wa
 
 
 def _rounding_loss(training: Training, dataset: Dataset) -> int:
-    """How many training samples a local controller may lack: up to one for each further batch of new samples."""
+    """Return the maximum number of training samples that a local controller may have lost to rounding.
+
+    The local controller rounds down the training share of each batch of new samples, so each additional batch can lose
+    up to one sample.
+    """
     seconds = unix_time(dataset.counted, 0.0) - unix_time(training.previous, 0.0)
     return max(0, math.ceil(seconds / COUNT_INTERVAL))
 
@@ -234,7 +249,10 @@ def _local_log(node: str) -> str:
 
 
 def _node_log(name: str, pod: str, nodes: Mapping[str, Node]) -> str:
-    """Where a node tells what happens to a pod. If the nodes cannot be read, it may be of either kind."""
+    """Return advice on where to find a node's log messages about a pod.
+
+    If the node is unknown, it may run either EdgeCore or a kubelet, so the advice covers both.
+    """
     if name in nodes and not nodes[name].edge:
         return f"Look at the pod's events, or run on {name}: journalctl -u kubelet -g {pod}"
     units = "-u edgecore" if name in nodes else "-u edgecore -u kubelet"

@@ -1,7 +1,7 @@
-"""Recognizes causes that several jobs can have in common in the messages about one of them. Pure.
+"""Searches the error messages of a job for causes that can affect several jobs, such as an exceeded quota.
 
-Each message is that of the current Kubernetes or pysedna version. If another version words it differently, the job is
-still reported, with the message itself, but on its own.
+The patterns match the wording of the current Kubernetes and pysedna versions. If another version words a message
+differently, the job is still reported with that message, but it is not grouped with other jobs. Does no I/O.
 """
 
 from __future__ import annotations
@@ -12,15 +12,16 @@ from dataclasses import dataclass
 
 from pysedna.sedna.status.snapshot import Finding, Job
 
-_REST = r"(?P<text>.*?)(?=; cannot |$)"  # what follows is about another worker
+_REST = r"(?P<text>.*?)(?=; cannot |$)"  # stops at "; cannot ", which begins the message about the next worker
 _KINDS = {"secret": "Secret", "configmap": "ConfigMap", "serviceaccount": "ServiceAccount"}
 
 
 @dataclass(frozen=True, slots=True)
 class _Rule:
-    """The texts may contain the groups of `pattern` and `{namespace}`.
+    """A pattern for an error message, and the templates for the resulting finding.
 
-    `apart`: with another message it is another cause.
+    The templates may refer to the named groups of `pattern` and to `{namespace}`. Matches with the same title are
+    normally merged into one finding. If `apart` is true, they are merged only if their messages are equal too.
     """
 
     pattern: str
@@ -95,7 +96,7 @@ _ANY_ROOM = "Compare what the job's template asks for with the nodes."
 
 
 def shared_causes(message: str, job: Job, since: str) -> list[Finding]:
-    """The causes that the message about a job names, if they can concern further jobs."""
+    """Return a finding for each cause in a job's error message that can also affect other jobs."""
     found = {}
     for rule in _RULES:
         for match in re.finditer(rule.pattern, message, re.DOTALL):

@@ -1,6 +1,6 @@
-"""Samples of a running manager that the status page needs from before it was opened.
+"""Periodic samples of a running manager's state, so that the status page can show history from before it was opened.
 
-One sample takes microseconds and no request. `Samples` keeps those of the last five minutes.
+Taking a sample needs only microseconds and makes no API request. `Samples` keeps the samples of the last five minutes.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ KEPT = 60
 
 @dataclass(frozen=True, slots=True)
 class _Sample:
-    """The state of a controller at one moment; `runs`, `failures` and `seconds` count from its start."""
+    """The state of a controller at one moment. `runs`, `failures` and `seconds` are totals since it started."""
 
     waiting: int = 0
     runs: int = 0
@@ -30,7 +30,7 @@ class _Sample:
 
 
 class Samples:
-    """What the controllers did, and since when facts have been as they are. Not thread-safe."""
+    """The recent activity of the controllers, and the times at which observed values last changed. Not thread-safe."""
 
     def __init__(self) -> None:
         self._controllers: dict[str, deque[_Sample]] = {}
@@ -42,7 +42,7 @@ class Samples:
         past.append(_Sample(status.queue.ready, status.runs, status.failures, status.seconds))
 
     def load(self, kind: str, status: ControllerStatus) -> ControllerLoad:
-        """How busy a controller has been since the oldest sample."""
+        """Return how busy a controller has been since the oldest sample."""
         past = self._controllers.get(status.name) or deque([_Sample()])
         runs = status.runs - past[0].runs
         return ControllerLoad(
@@ -56,14 +56,14 @@ class Samples:
         )
 
     def since(self, fact: str, value: object, now: float) -> str:
-        """Since when this fact has had this value, as far as it was noticed."""
+        """Record the current `value` under the name `fact`, and return since when `fact` has had this value."""
         old = self._facts.get(fact)
         if old is None or old[0] != value:
             old = self._facts[fact] = value, now
         return rfc3339(old[1])
 
     def links(self, nodes: Mapping[str, NodeStatus], now: float) -> dict[str, Link]:
-        """The connections of the edge nodes. Nodes that are no longer known are forgotten."""
+        """Return the connection state of each edge node, and forget the nodes that are no longer in `nodes`."""
         for fact in [fact for fact in self._facts if fact.startswith("link/") and fact[5:] not in nodes]:
             del self._facts[fact]
         return {

@@ -1,7 +1,8 @@
-"""`Snapshot`: what is known about the jobs, nodes and managers at one moment, and `Finding`, what is wrong with them.
+"""The data model of the status page and of `pysedna status`.
 
-As JSON, with names in camelCase, this is what the status page reads. Times are RFC 3339 in UTC, durations seconds. A
-job is referred to by its `id`.
+A `Snapshot` holds the state of the jobs, nodes and managers at one moment. A `Finding` describes one problem in that
+state. The status page reads both as JSON, with field names in camelCase. Times are RFC 3339 strings in UTC, and
+durations are in seconds. A job is referred to by its `id`.
 """
 
 from __future__ import annotations
@@ -20,11 +21,11 @@ TERMINATING = "Terminating"  # the reason of a worker whose pod is being deleted
 
 
 class _Value(msgspec.Struct, frozen=True, rename="camel"):
-    """The base of the types below."""
+    """The base class of the types in this module. It makes them immutable and gives them camelCase JSON names."""
 
 
 class Condition(_Value, frozen=True):
-    """A condition of a job's status. `since`: when its status changed last."""
+    """A condition in a job's status. `since` is the time at which the condition's status last changed."""
 
     type: str
     status: str
@@ -36,8 +37,9 @@ class Condition(_Value, frozen=True):
 class Worker(_Value, frozen=True):
     """A pod of a job.
 
-    `role` is for people, and unique within the job. `reason` and `message` say what keeps the worker from running.
-    `container` and `image` are those of the container that has the problem. `type` is that in the pod's labels.
+    `role` is a human-readable name that is unique within the job. `reason` and `message` say what keeps the worker from
+    running. `container` and `image` identify the container that has the problem. `type` is the worker type from the
+    pod's labels.
     """
 
     role: str
@@ -54,7 +56,10 @@ class Worker(_Value, frozen=True):
 
 
 class StoppingPod(_Value, frozen=True):
-    """A pod that is being deleted. `job` may be gone already. `deadline`: the end of the grace period."""
+    """A worker pod that is terminating.
+
+    `job` is the id of the pod's job, which may no longer exist. `deadline` is the end of the pod's grace period.
+    """
 
     namespace: str
     name: str
@@ -65,10 +70,12 @@ class StoppingPod(_Value, frozen=True):
 
 
 class Training(_Value, frozen=True):
-    """What the next training waits for.
+    """The facts that determine when a job's next training starts.
 
-    `share`: the part of the new samples that is for training. `used`: the samples that earlier rounds have used.
-    `previous`: when the last training took its samples. `enough`: since when there are enough new ones, if known.
+    :param share: the fraction of the new samples that is used for training.
+    :param used: the number of samples that earlier rounds have used.
+    :param previous: the time at which the previous training took its samples.
+    :param enough: the time since which there have been enough new samples, or empty if that is unknown.
     """
 
     trigger: TrainTrigger
@@ -79,9 +86,13 @@ class Training(_Value, frozen=True):
 
 
 class Round(_Value, frozen=True):
-    """The state of a job that learns in rounds. `training` is None if the spec is invalid.
+    """The state of the current round of an incremental or lifelong learning job.
 
-    `failures`: how often this round has failed, and `failure` the last time. `poll_period`: that of hot updates.
+    :param training: what the next training is waiting for. It is None if the spec is invalid, or if the number of used
+        samples was not recorded.
+    :param failures: how often this round has failed.
+    :param failure: the condition of the most recent failure.
+    :param poll_period: the polling period for hot model updates, in seconds.
     """
 
     stage: str
@@ -93,11 +104,13 @@ class Round(_Value, frozen=True):
 
 
 class Job(_Value, frozen=True):
-    """A job or service. `workers`: the one in the cloud comes first.
+    """A job or service.
 
-    `disconnected`: the nodes whose local controllers it misses, and since when. `datasets`: the names of those
-    that it uses. `edited`: when its spec was changed, if the manager has yet to take that up. `deleted`: when it was
-    deleted, if `finalizers` hold it.
+    :param workers: the job's workers. The aggregation or cloud worker comes first.
+    :param disconnected: maps each of the job's disconnected nodes to the time at which it was found disconnected.
+    :param datasets: the names of the Datasets that the job uses.
+    :param edited: the time at which the spec was changed, if the manager has not reconciled the change yet.
+    :param deleted: the job's deletionTimestamp, if the job was deleted but `finalizers` keep it from being removed.
     """
 
     kind: str
@@ -118,14 +131,18 @@ class Job(_Value, frozen=True):
 
     @property
     def id(self) -> str:
-        """KIND/NAMESPACE/NAME."""
+        """The job's identifier, in the form KIND/NAMESPACE/NAME."""
         return f"{self.kind}/{self.namespace}/{self.name}"
 
 
 class Dataset(_Value, frozen=True):
-    """A Dataset. `ready`: its condition Ready; `jobs`: the ids of those that use it; `disconnected`: as for `Job`.
+    """The state of a Dataset.
 
-    `samples`: how many the local controller of `node` has counted, and `counted` when that number changed last.
+    :param ready: the Dataset's Ready condition.
+    :param jobs: the ids of the jobs that use the Dataset.
+    :param disconnected: if the Dataset's node is disconnected, maps the node to the time at which that was noticed.
+    :param samples: the number of samples that the local controller on `node` has counted.
+    :param counted: the time at which `samples` last changed.
     """
 
     namespace: str
@@ -139,7 +156,7 @@ class Dataset(_Value, frozen=True):
 
 
 class Link(_Value, frozen=True):
-    """The connection of an edge node to the manager. `waiting`: the number of objects not delivered yet."""
+    """The connection of an edge node to the manager. `waiting` is the number of objects not delivered yet."""
 
     connected: bool
     since: str
@@ -147,7 +164,11 @@ class Link(_Value, frozen=True):
 
 
 class Node(_Value, frozen=True):
-    """A node. `edge`: at the edge, not in the cloud. `link` is None if no manager serves edge nodes."""
+    """The state of a Node.
+
+    `edge` is true for an edge node and false for a cloud node. `link` is the connection of the node's local controller,
+    or None if nothing is known about it, for example because no manager serves edge nodes.
+    """
 
     name: str
     edge: bool
@@ -158,7 +179,7 @@ class Node(_Value, frozen=True):
 
 
 class Event(_Value, frozen=True):
-    """Something that a controller reported. `job` is empty if it concerns none."""
+    """An event that a controller recorded. `job` is empty if the event is not about an existing job."""
 
     time: str
     type: str
@@ -171,8 +192,11 @@ class Event(_Value, frozen=True):
 class ControllerLoad(_Value, frozen=True):
     """How busy a controller is.
 
-    `queue`: jobs that wait now; `oldest`: how long the first has waited. For the last five minutes: `run`, the mean
-    duration of a reconcile; `retries`; and `history`, the length of the queue every five seconds.
+    :param queue: the number of jobs that are waiting in the work queue.
+    :param oldest: how long the oldest job in the queue has waited.
+    :param run: the mean duration of a reconcile over the last five minutes.
+    :param retries: the number of failed reconciles in the last five minutes.
+    :param history: the length of the queue over the last five minutes, sampled every five seconds.
     """
 
     kind: str
@@ -185,7 +209,7 @@ class ControllerLoad(_Value, frozen=True):
 
 
 class Unreadable(_Value, frozen=True):
-    """A kind that the API server does not let the manager or the user read. `missing`: it does not exist there."""
+    """A kind that the manager or the user cannot read. `missing` is true if the API server does not serve the kind."""
 
     name: str
     since: str
@@ -194,7 +218,11 @@ class Unreadable(_Value, frozen=True):
 
 
 class Server(_Value, frozen=True):
-    """The API server. `ok`: it responds, `since` that time. `synced`: all objects have been read at least once."""
+    """The health of the API server.
+
+    `ok` says whether the server responds, and `since` is the time at which `ok` last changed. `synced` says whether all
+    objects have been read at least once.
+    """
 
     ok: bool
     since: str
@@ -204,9 +232,10 @@ class Server(_Value, frozen=True):
 
 
 class Leader(_Value, frozen=True):
-    """The manager that acts, and since when. If `name` is empty, none has led since then. Unknown values are empty.
+    """The manager that is the leader, and the time at which it became the leader. Unknown values are empty.
 
-    `expired`: the lease was observed for its whole duration, and no manager renewed it.
+    If `name` is empty, `since` is the start of the period without a leader. `expired` is true if the Lease was
+    observed for its whole duration, and no manager renewed it.
     """
 
     name: str = ""
@@ -222,10 +251,11 @@ class ThisManager(_Value, frozen=True):
 
 
 class Snapshot(_Value, frozen=True):
-    """Everything that is known. `nodes` is empty if they cannot be read.
+    """The state of the cluster at one moment.
 
-    `datasets`: only those in trouble, and those of jobs that learn in rounds. `unchecked`: the kinds of jobs that
-    the user of `pysedna status` may not list.
+    :param nodes: the cluster's nodes, or an empty tuple if they cannot be read.
+    :param datasets: only the Datasets that have a problem, or that an incremental or lifelong learning job uses.
+    :param unchecked: the job kinds that the user of `pysedna status` may not list.
     """
 
     cluster: str
@@ -242,11 +272,16 @@ class Snapshot(_Value, frozen=True):
 
 
 class Finding(_Value, frozen=True):
-    """One cause of trouble.
+    """One problem, with the jobs that it affects and advice on how to fix it.
 
-    `id` stays the same while it lasts. `message` is in the cluster's own words, `advice` says what to do, and
-    `command` holds the arguments of a read-only command that shows more. `jobs`: the ids of the jobs that it affects.
-    `blocks`: no worker of any job is started or replaced while it lasts. `ended`: a job has failed for good.
+    :param id: an identifier that stays the same for as long as the problem lasts.
+    :param message: the details, as the cluster reports them.
+    :param advice: what the user should do.
+    :param command: the arguments of a read-only command that shows more details. For a paused job, the command
+        resumes the job instead.
+    :param jobs: the ids of the affected jobs.
+    :param blocks: whether the problem keeps the workers of all jobs from being started or replaced.
+    :param ended: whether the finding is about a job that has failed permanently.
     """
 
     id: str
@@ -262,5 +297,8 @@ class Finding(_Value, frozen=True):
 
 
 def to_json(snapshot: Snapshot, findings: Sequence[Finding]) -> bytes:
-    """The snapshot with its `problems`, as JSON. `format` is raised when readers have to change."""
+    """Return the snapshot as JSON, with the findings under the key `problems`.
+
+    The `format` number in the JSON must be incremented when the structure changes in a way that breaks readers.
+    """
     return msgspec.json.encode({"format": 1, **msgspec.structs.asdict(snapshot), "problems": findings})

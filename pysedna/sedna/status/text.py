@@ -1,4 +1,4 @@
-"""Findings as text for a terminal. Pure."""
+"""Formats findings as text for a terminal. Does no I/O."""
 
 from __future__ import annotations
 
@@ -11,15 +11,16 @@ from textwrap import wrap
 from informers.objects import unix_time
 from pysedna.sedna.status.snapshot import Finding, Snapshot
 
-LISTED = 10  # jobs per finding
-# Control characters could move the cursor, and others change the order of the text around them.
+LISTED = 10  # maximum number of jobs listed in one finding
+# Characters that are unsafe to print. Control characters can move the cursor, and bidirectional marks can reorder text.
 _UNSEEN = re.compile("[\x00-\x1f\x7f-\x9f\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff]")
 
-_LAST_COMMAND = re.compile(r"(?<=: )(pysedna|kubectl|journalctl) .*$")  # stays on one line, so that it can be copied
+# Matches a command at the end of a paragraph. The command is kept on one line, so that it can be copied.
+_LAST_COMMAND = re.compile(r"(?<=: )(pysedna|kubectl|journalctl) .*$")
 
 
 def describe(snapshot: Snapshot, findings: Sequence[Finding], now: float, width: int = 80) -> str:
-    """What is wrong and what to do, in lines of at most `width` characters, apart from commands."""
+    """Return a summary and the findings as text, wrapped at `width` characters. Commands are not wrapped."""
     return "\n\n".join([_headline(snapshot, findings), *(_finding(finding, now, width) for finding in findings)])
 
 
@@ -48,7 +49,7 @@ def _finding(finding: Finding, now: float, width: int) -> str:
 
 
 def duration(seconds: float) -> str:
-    """A duration in its largest unit, as the page shows it."""
+    """Format a duration with a single unit, such as "5 min", in the same way as the status page."""
     whole = max(0, round(seconds))
     for limit, size, unit in ((60, 1, "s"), (3600, 60, "min"), (172800, 3600, "h")):
         if whole < limit:

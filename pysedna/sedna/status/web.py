@@ -1,8 +1,11 @@
-"""Serves the status page: the page itself and the state that it shows.
+"""Serves the status page and the JSON state that the page shows.
 
-It needs no login, so other web sites must not be able to read it through the browser of a user who can. Hence the
-check of the Host header: a foreign name that leads to this address is an attack (DNS rebinding). The page gets text
-from the cluster; its Content-Security-Policy allows only its own script and style, and no text to become markup.
+The page requires no login, so other web sites must not be able to read it through the browser of a user who has access.
+An attacker could try this by pointing their own domain name at this server's address (DNS rebinding). To prevent that,
+the Host header must be an IP address or localhost.
+
+The page displays untrusted text from the cluster. Its Content-Security-Policy allows only the page's own script and
+style, and forbids inserting strings as HTML.
 """
 
 from __future__ import annotations
@@ -29,7 +32,10 @@ _SCRIPTS = ("dom.js", "words.js", "state.js", "problems.js", "map.js", "jobs.js"
 
 
 class StatusPage:
-    """The page and its state. `snapshot` is called at most once per `MAX_AGE` seconds, and only if a page asks."""
+    """The HTTP handlers for the status page and its state.
+
+    `snapshot` is called only when a browser requests the state, and at most once per `MAX_AGE` seconds.
+    """
 
     def __init__(self, snapshot: Callable[[], Snapshot]) -> None:
         self._snapshot = snapshot
@@ -39,7 +45,7 @@ class StatusPage:
         self._state, self._zipped, self._tag = b"", b"", ""
 
     def page(self, headers: Message) -> Response:
-        """Response a request for the page."""
+        """Respond to a request for the HTML page."""
         if not is_local(headers.get("Host", "")):
             return _FOREIGN
         return Response(
@@ -47,7 +53,7 @@ class StatusPage:
         )
 
     def state(self, headers: Message) -> Response:
-        """Response a request for the state: with 304 if it is still the one that the page has."""
+        """Respond to a request for the JSON state. The response is 304 if the browser already has the current state."""
         if not is_local(headers.get("Host", "")):
             return _FOREIGN
         with self._lock:
@@ -74,7 +80,7 @@ _FOREIGN = Response(403, b"Open this page by its IP address or as localhost.\n")
 
 
 def is_local(host: str) -> bool:
-    """Whether a Host header has an IP address or localhost."""
+    """Return whether a Host header contains an IP address or localhost."""
     try:
         name = urlsplit(f"//{host}").hostname or ""
         ipaddress.ip_address(name)
@@ -84,7 +90,7 @@ def is_local(host: str) -> bool:
 
 
 def _page() -> tuple[bytes, str]:
-    """The page, in one piece, and its Content-Security-Policy."""
+    """Return the HTML page with its style and scripts inlined, and the page's Content-Security-Policy."""
     directory = files(__package__) / "page"
     style = (directory / "style.css").read_text("utf-8")
     script = "".join((directory / name).read_text("utf-8") for name in _SCRIPTS)

@@ -1,9 +1,12 @@
-"""`LearningJobs`: how Sedna's local controller takes part in the rounds of learning jobs. Pure.
+"""`LearningJobs`: simulates how Sedna's local controller takes part in the rounds of learning jobs. Does no I/O.
 
-It remembers which samples are new, and binds the spec and the keys when it first sees a job. It binds the Dataset and
-each Model when it first needs them. In Train/Waiting it starts a training whenever there are enough new samples,
-whether or not the manager has heard of the last one. It takes every other step once, and again only after it has seen
-Train/Waiting.
+The local controller remembers which samples are new. It stores the spec and the credentials of a job when it first
+sees the job, and ignores later changes to them. Likewise, it stores the Dataset and each Model when it first needs
+them.
+
+A job's state is a stage and a condition type, such as Train/Waiting. In Train/Waiting, the local controller starts a
+training whenever there are enough new samples, even if the manager has not yet heard of the previous training. It
+handles every other state only once, until it has seen the job in Train/Waiting again.
 """
 
 from __future__ import annotations
@@ -39,9 +42,12 @@ class LocalControllerCrashed(AssertionError):
 
 @dataclass(slots=True)
 class _Memory:
-    """`used`: the samples of earlier rounds. `evaluation`: whether it has samples for the next evaluation.
+    """What the local controller remembers about one job.
 
-    `count`: the samples that it last saw in its Dataset. `orphaned`: that Dataset was deleted, so it sees no more.
+    :param used: the number of samples that earlier rounds have used
+    :param count: the number of samples that were last seen in the job's Dataset
+    :param orphaned: whether that Dataset was deleted, after which the job sees no new samples
+    :param evaluation: whether there are samples for the next evaluation
     """
 
     spec: Mapping[str, Any]
@@ -64,7 +70,7 @@ class LearningJobs:
         self.revoked_keys: set[str] = set()
 
     def insert(self, key: Key, content: Mapping[str, Any]) -> None:
-        """The manager has sent an object."""
+        """Handle an insert message, with which the manager sends a new or changed object."""
         if key.kind not in _KINDS:
             return
         if not content.get("status", {}).get("conditions"):
@@ -76,18 +82,21 @@ class LearningJobs:
             self._jobs[key] = _Memory(content["spec"], rounds, used, access_key)
 
     def delete(self, key: Key) -> None:
-        """The manager has deleted an object."""
+        """Handle a delete message from the manager."""
         self._jobs.pop(key, None)
         for job, memory in self._jobs.items():
             if memory.count is not None and key == Key("dataset", job.namespace, memory.spec["dataset"]["name"]):
                 memory.orphaned = True
 
     def restart(self) -> None:
-        """Forget everything."""
+        """Forget all jobs, as a restarted local controller does."""
         self._jobs.clear()
 
     def poll(self, objects: Mapping[Key, Any], samples: Mapping[str, int]) -> list[Report]:
-        """What a look at all jobs leads to, which a real one takes every 10 s. `samples`: by the URL of the Dataset."""
+        """Check all jobs, as a real local controller does every 10 s, and return the resulting reports.
+
+        :param samples: maps the URL of each Dataset to its number of samples
+        """
         return [answer for key in list(self._jobs) if (answer := self._answer(key, objects, samples)) is not None]
 
     def _answer(self, key: Key, objects: Mapping[Key, Any], samples: Mapping[str, int]) -> Report | None:
@@ -113,7 +122,8 @@ class LearningJobs:
             memory.handled.clear()
         is_local_text = data["spec"]["url"].startswith("/") and data["spec"]["format"] == "txt"
         if stage != DEPLOY and is_local_text and memory.spec["outputDir"].startswith("s3://"):
-            return None  # it uploads the samples to `s3:/bucket`, and only logs the error
+            # A real local controller uploads the samples to the malformed URL `s3:/bucket`, and only logs the error.
+            return None
         answer = {TRAIN: _train, EVAL: _evaluate, DEPLOY: _deploy}[stage](key, memory, conditions, objects, count)
         if answer is None:
             return None
@@ -175,7 +185,10 @@ def _deploy(key: Key, memory: _Memory, conditions: Any, objects: Any, count: int
 
 
 def _trained_model(key: Key, conditions: Any, like: Mapping[str, Any]) -> dict[str, Any]:
-    """The first trained model with the format and device of a Model. One value of a wrong type hides all models."""
+    """Return the first trained model whose format and device match the Model `like`.
+
+    If any field of any trained model has the wrong type, none of the models is found.
+    """
     models = models_of(newest(conditions, TRAIN, COMPLETED), "output")
     if all(isinstance(model.get(name), type | None) for model in models for name, type in _MODEL_FIELDS.items()):
         for model in models:

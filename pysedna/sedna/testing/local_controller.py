@@ -1,7 +1,7 @@
 """`LocalController`: a simulated local controller of Sedna, which connects to a manager as a node does.
 
-It has the limits of the real one (see `local_controller_state`): a test fails if the manager sends something that would
-crash it.
+The simulation has the same limitations as the real local controller (see `local_controller_state`). A test fails if the
+manager sends something that would crash the real local controller.
 """
 
 from __future__ import annotations
@@ -30,12 +30,16 @@ GREETING = '{"namespace":"","resourceKind":"","resourceName":"","operation":""}'
 
 
 class LocalController:
-    """Connects to `url` as `node`, and connects again `retry` seconds after it was cut off.
+    """A simulated local controller that connects to the manager at `url` as the node `node`.
 
-    `token` follows the node's name, as with NODENAME="edge1 TOKEN". `tls`: the context of a tunnel on the node.
-    `samples`: the number of samples at the URL of each Dataset. It looks at them, and at its learning jobs, every
-    `period` seconds. Use it as a context manager, which runs it on a thread, or await `run` yourself. The other methods
-    may be called from any thread.
+    Use it as a context manager, which runs it on a thread, or await `run` yourself. The other methods may be called
+    from any thread.
+
+    :param token: a token that is sent after the node's name, as with NODENAME="edge1 TOKEN"
+    :param tls: the TLS context that a tunnel on the node would use
+    :param samples: maps the URL of each Dataset to its number of samples
+    :param retry: the seconds to wait before reconnecting after the connection is lost
+    :param period: the seconds between checks of the samples and the learning jobs
     """
 
     def __init__(
@@ -52,7 +56,7 @@ class LocalController:
         self.node = node
         self.state = LocalControllerState(samples)
         self.refused: int | None = None
-        """The HTTP status with which the manager refused the last attempt to connect."""
+        """The HTTP status with which the manager rejected the last attempt to connect."""
         self._url, self._header, self._retry, self._period = url, f"{node} {token}".strip(), retry, period
         self._tls = tls if tls is not None else True
         self._changed = threading.Condition()
@@ -81,13 +85,14 @@ class LocalController:
 
     @property
     def connected(self) -> bool:
-        """Whether it has a connection."""
+        """Whether the local controller is connected to the manager."""
         return self._socket is not None
 
     def wait(self, condition: Callable[[], bool], timeout: float = 30.0) -> None:
-        """Block until `condition()` is true; it is checked whenever something happens here.
+        """Block until `condition()` is true. The condition is checked after each message and each connection change.
 
-        Raises LocalControllerCrashed, and TimeoutError, also if another thread ends the context meanwhile.
+        Raises LocalControllerCrashed if the local controller crashes. Raises TimeoutError after `timeout` seconds, or
+        if another thread exits the context manager during the wait.
         """
         with self._changed:
             done = self._changed.wait_for(lambda: self._crash is not None or self._stopping or condition(), timeout)
@@ -97,24 +102,24 @@ class LocalController:
             raise TimeoutError(f"{self.node}: nothing like that within {timeout:g} s; it has {self.state.objects}")
 
     def wait_for_objects(self, *keys: Key) -> None:
-        """Block until it has exactly the objects with these keys."""
+        """Block until the local controller has exactly the objects with these keys."""
         self.wait(lambda: self.state.objects.keys() == self.state.database == set(keys))
 
     def report(self, key: Key, content: Mapping[str, Any]) -> None:
-        """Report on an object, as soon as there is a connection."""
+        """Send a status report about an object to the manager, as soon as there is a connection."""
         report = Report(key, dict(content))
-        if self._loop is None:  # it has not started
+        if self._loop is None:  # the event loop has not started yet
             self._reports.put_nowait(report)
         else:
             self._call(lambda: self._reports.put_nowait(report))
 
     def cut(self, *, restart: bool = False) -> None:
-        """Lose the connection. `restart`: lose everything in memory too."""
+        """Drop the connection. With `restart=True`, also lose all in-memory state, as in a restart of the process."""
         self._call(lambda: self._cut(restart))
 
     @contextlib.contextmanager
     def offline(self, *, restart: bool = False) -> Iterator[None]:
-        """Lose the connection, and do not connect again before the end of the `with` block. `restart`: as for `cut`."""
+        """Drop the connection, and stay disconnected until the `with` block ends. `restart` is passed to `cut`."""
         self._offline = True
         try:
             self.cut(restart=restart)
@@ -174,7 +179,7 @@ class LocalController:
             self._notify()
 
     async def _poll(self) -> None:
-        """Look at the samples and learning jobs now and then, with or without a connection."""
+        """Check the samples and learning jobs periodically, whether or not there is a connection."""
         try:
             while True:
                 await asyncio.sleep(self._period)
@@ -192,7 +197,7 @@ class LocalController:
             self._changed.notify_all()
 
     async def _send_reports(self, connection: ClientWebSocketResponse) -> None:
-        """Send reports until the connection ends. One that cannot be sent is kept for the next connection."""
+        """Send reports until the connection ends. A report that cannot be sent is kept for the next connection."""
         while True:
             report = await self._reports.get()
             kind, namespace, name = report.key

@@ -1,8 +1,10 @@
-"""`LocalControllerState`: how Sedna's local controller handles frames, with its limits. Pure.
+"""`LocalControllerState`: simulates how Sedna's local controller handles WebSocket frames. Does no I/O.
 
-The limits are those of the real one (kubeedge/sedna 2c30e56). It handles each frame in a goroutine of its own and
-crashes when several arrive at once. It decodes an insert on top of the object that it has, so it keeps what the new
-content does not mention. Its database survives a restart, its memory does not.
+The simulation reproduces these limitations of the real local controller (kubeedge/sedna 2c30e56):
+
+- It handles each frame in a separate goroutine, and crashes when several frames arrive at once.
+- It decodes an insert into the existing object, so fields that the new content omits keep their old values.
+- Its database survives a restart, but its in-memory state does not.
 """
 
 from __future__ import annotations
@@ -25,29 +27,29 @@ DISK = 20.0
 class LocalControllerState:
     """The objects of one local controller. Times are seconds of any monotonic clock.
 
-    `samples`: how many samples there are at the URL of each Dataset.
+    :param samples: maps the URL of each Dataset to its number of samples
     """
 
     def __init__(self, samples: Mapping[str, int] | None = None) -> None:
         self.objects: dict[Key, Any] = {}
-        """What it knows, as plain data."""
+        """The objects in the local controller's memory, as plain data."""
         self.database: set[Key] = set()
-        """What is on its disk. After a restart, this may be more than it knows."""
+        """The keys of the objects in the on-disk database. After a restart, it may have more entries than `objects`."""
         self.removed_files: set[str] = set()
-        """The files for hot updates whose directories it has removed together with their jobs."""
+        """The hot-update files whose directories the local controller removed when their jobs were deleted."""
         self.samples = dict(samples or {})
         self._counted: dict[Key, int] = {}
         self._learning = LearningJobs()
         self.hot_updates = self._learning.hot_updates
-        """The URLs of the models that it has handed to running inference workers."""
+        """The URLs of the models that the local controller has handed to running inference workers."""
         self.revoked_keys = self._learning.revoked_keys
-        """The values of ACCESS_KEY_ID that the store refuses. A job that was set up with one takes no step."""
+        """The values of ACCESS_KEY_ID that the store rejects. A job that uses such a key makes no progress."""
         self._last = float("-inf")
         self._last_frame_at: dict[Key, float] = {}
         self._deleted: dict[Key, float] = {}
 
     def handle(self, frame: str, now: float) -> Report | None:
-        """Handle a frame of the manager. Returns the report that it causes. Raises LocalControllerCrashed."""
+        """Handle a frame from the manager, and return the resulting report, if any. Raises LocalControllerCrashed."""
         message = json.loads(frame)
         header = message["header"]
         key = Key(header["resourceKind"], header["namespace"], header["resourceName"])
@@ -76,12 +78,12 @@ class LocalControllerState:
         return self._count(key)
 
     def poll(self) -> list[Report]:
-        """Look at the samples and at the learning jobs. Returns what this leads to."""
+        """Check the samples and the learning jobs, and return the resulting reports."""
         counts = [count for key in self.objects if (count := self._count(key)) is not None]
         return [*counts, *self._learning.poll(self.objects, self.samples)]
 
     def restart(self, now: float) -> None:
-        """Lose the memory, and the latest deletes, which had not reached the disk."""
+        """Simulate a restart, which loses the in-memory state and recent deletes that had not reached the disk."""
         self.database |= {key for key, at in self._deleted.items() if now - at < DISK}
         self.objects.clear()
         self._deleted.clear()
@@ -113,7 +115,7 @@ class LocalControllerState:
 
 
 def _overlay(old: Any, new: Any) -> Any:
-    """Decode `new` into `old` as Go does: what `new` does not mention stays, also in the elements of lists."""
+    """Decode `new` into `old` as Go does. Fields that `new` omits keep their old values, even inside list elements."""
     if isinstance(old, dict) and isinstance(new, dict):
         return old | {name: _overlay(old.get(name), value) for name, value in new.items()}
     if isinstance(old, list) and isinstance(new, list):

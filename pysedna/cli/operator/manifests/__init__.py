@@ -1,7 +1,8 @@
 """`pysedna manifests`: writes the kustomization that runs a controller in a cluster.
 
-`declarations` learns what it needs, `objects` turns that and the `options` into YAML, and `folder` writes it.
-`reconcilers` warns of what a new release would leave behind.
+The module `declarations` finds out what the controller needs. `objects` turns those declarations and the `options`
+into YAML, and `folder` writes the files. `reconcilers` warns about finalizers and children that a new release would
+leave behind.
 """
 
 import os
@@ -77,49 +78,54 @@ def command(controller: ModuleLocation, output: Path | None, check: bool, **valu
 
     CONTROLLER is a file or a module, as for `pysedna run`.
 
-    The result follows from what the function setup(manager) declares; no cluster is needed. Install it with:
-    kubectl apply -k manifests
+    The manifests are derived from what the function setup(manager) declares, so no cluster is needed. Install them
+    with: kubectl apply -k manifests
 
-    Options are saved in options.yaml in the folder, and apply to later runs and to --check.
+    The options that you pass are saved in options.yaml in the output folder, and apply to later runs and to --check.
     """
     from pysedna.cli.operator.manifests.objects import CERTIFICATE_FILE, leftovers, removal_recipes
     from pysedna.cli.operator.manifests.reconcilers import warnings
 
     target = output or (controller.file.parent if controller.file else Path()) / DEFAULT_FOLDER
     given = {name.replace("_", "-"): value for name, value in values.items() if value not in (None, (), False)}
-    wanted, declared, options = generate(controller, target, given)
+    desired, declared, options = generate(controller, target, given)
     before = folder.read(target)
-    for warning in warnings(before, wanted):
+    for warning in warnings(before, desired):
         click.echo(warning, err=True)
     if check:
-        if differences := folder.compare(target, wanted):
+        if differences := folder.compare(target, desired):
             for path, difference in differences.items():
                 click.echo(f"{path} is {difference}", err=True)
             arguments = [str(controller), *_arguments(given | ({"output": output} if output else {}))]
             raise Failure(f"the manifests are not up to date; run: pysedna manifests {shlex.join(arguments)}")
         click.echo(f"{target} is up to date")
         return
-    differences = folder.update(target, wanted)
+    differences = folder.update(target, desired)
     for path, difference in differences.items():
         click.echo(f"{'deleted' if difference == 'obsolete' else 'wrote'} {path}")
     if not differences:
         click.echo(f"{target} is up to date")
         return
-    if commands := leftovers(before, wanted):  # first, or an old Deployment would work on the same objects
+    # Print the deletions before the install command. Otherwise an old and a new Deployment would reconcile the same
+    # objects at the same time.
+    if commands := leftovers(before, desired):
         heading = "if the previous version is installed, first delete what is no longer needed:"
         click.echo("\n  ".join([heading, *commands]))
-    if CERTIFICATE_FILE in wanted:
+    if CERTIFICATE_FILE in desired:
         click.echo("the webhooks need cert-manager in the cluster; to do without it, pass --tls-secret and --ca-file")
     for line in removal_recipes(declared, options, shlex.quote(str(target))):
         click.echo(line)
-    server_side = " --server-side" if len(wanted.get("crds.yaml", "")) > _MAX_ANNOTATION_BYTES else ""
+    server_side = " --server-side" if len(desired.get("crds.yaml", "")) > _MAX_ANNOTATION_BYTES else ""
     click.echo(f"to install: kubectl apply{server_side} -k {shlex.quote(str(target))}")
 
 
 def generate(
     controller: ModuleLocation, target: Path, given: Mapping[str, Any]
 ) -> "tuple[dict[str, str], Declarations, Options]":
-    """Return the files that `target` should have, and what they follow from. `given` replaces its saved options."""
+    """Return the desired files of the folder `target`, and the declarations and options that they are generated from.
+
+    The options in `given` override the options that are saved in the folder.
+    """
     from pysedna.cli.operator.manifests.declarations import declarations_of
     from pysedna.cli.operator.manifests.objects import files
 
@@ -155,12 +161,13 @@ def _options(controller: ModuleLocation, target: Path, given: Mapping[str, Any])
     try:
         return msgspec.convert(values, Options)
     except msgspec.ValidationError as error:
-        # `Options` names the option. An unknown key or a wrong type can only come from the file.
+        # The errors of `Options` start with the option's name. Any other error is an unknown key or a wrong type, which
+        # can only come from the file.
         raise click.UsageError(str(error) if str(error).startswith("--") else f"{path}: {error}") from error
 
 
 def _certificates(path: Path) -> bytes:
-    """Return the certificates in a PEM file, and nothing else: the file may also have a private key."""
+    """Return only the certificates in a PEM file, because the file may also contain a private key."""
     found = _CERTIFICATE.findall(path.read_bytes().replace(b"\r", b"")) if path.is_file() else []
     if not found:
         raise Failure(f"--ca-file: expected a certificate in PEM format in {path}")

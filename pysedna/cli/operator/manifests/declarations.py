@@ -1,4 +1,4 @@
-"""Learns what a controller module declares by calling its `setup` on managers that never run."""
+"""Finds out what a controller module declares, by calling its `setup` function with managers that never run."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from pysedna.controller.reconciler.subject import is_custom
 
 
 def declarations_of(module: ControllerModule, options: Options) -> Declarations:
-    """Return what the module declares, with the permissions of all its Deployments."""
+    """Return what the module declares, including the combined permissions of all Deployments that run the module."""
     managers = [_manager(module, options, instance) for instance in instances(options)]
     crds = own_crds(module.variables, managers[0])
     _warn_of_missing_crds(managers[0], crds)
@@ -41,7 +41,10 @@ def declarations_of(module: ControllerModule, options: Options) -> Declarations:
 
 
 def crds_of(module: ControllerModule, name: str) -> list[Json]:
-    """Return the module's own CRDs. Its `setup` is called only if they depend on it, since it may need a cluster."""
+    """Return the CRDs that the module defines.
+
+    The module's `setup` function may need a cluster, so it is called only if the result depends on it.
+    """
     manager = offline_manager(name)
     if "setup" in module.variables and own_crds(module.variables, manager) != crds_in(module.variables.get("CRD")):
         module.add_to(manager)
@@ -67,7 +70,10 @@ def _without_version(kind: Kind) -> str:
 
 
 def _finalized(manager: Manager, crds: Sequence[Json], permissions: Sequence[Permission]) -> list[GroupResource]:
-    """Return the reconciled kinds among `crds` that the operator may change, which it must to add a finalizer."""
+    """Return the reconciled kinds in `crds` whose objects may get a finalizer.
+
+    Adding a finalizer needs the patch or update permission, so only kinds with such a permission are returned.
+    """
     resources, defined = Resources(crds), {crd["metadata"]["name"] for crd in crds}
     changed = {f"{each.resource}.{each.api_group}" for each in permissions if each.verb in ("patch", "update")}
     reconciled = dict.fromkeys(resources[controller.kind] for controller in manager.controllers())
@@ -83,7 +89,7 @@ def _warn_of_missing_crds(manager: Manager, crds: Sequence[Json]) -> None:
 
 
 def _check_split_by_namespace(manager: Manager, resources: Resources) -> None:
-    """Raise Failure if a controller's objects do not depend on the namespaces of its manager."""
+    """Raise Failure if a controller would reconcile the same objects in each of the per-namespace Deployments."""
     for controller in manager.controllers():
         follows_manager = resources[controller.kind].namespaced and controller.cache.options.namespaces is None
         if controller.needs_leadership and not follows_manager:
@@ -108,7 +114,7 @@ def _manager(module: ControllerModule, options: Options, instance: Instance) -> 
 
 
 class _NoCluster:
-    """A `Backend` that refuses every request."""
+    """A `Backend` that rejects every request."""
 
     def __init__(self, namespace: str) -> None:
         self.namespace = namespace
@@ -119,9 +125,9 @@ class _NoCluster:
         return WatchListSupport()
 
     def __getattr__(self, name: str) -> Callable[..., NoReturn]:
-        return self._refuse
+        return self._reject
 
-    def _refuse(self, *args: object, **kwargs: object) -> NoReturn:
+    def _reject(self, *args: object, **kwargs: object) -> NoReturn:
         raise RuntimeError(
             "setup cannot send requests, because this command calls it without a cluster; "
             "send them from a reconcile, or from a runnable that you pass to manager.add"

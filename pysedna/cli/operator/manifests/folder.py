@@ -1,7 +1,7 @@
 """A folder of generated files, which may also hold files of the user.
 
-The first line of a generated file says so, and has the name of the file. Any other file belongs to the user and is
-never changed or deleted, not even a copy of a generated one.
+A generated file starts with a header comment that contains the file's own name. Any file without a matching header
+belongs to the user and is never changed or deleted. This includes a copy of a generated file under another name.
 """
 
 from collections.abc import Mapping
@@ -18,12 +18,12 @@ def _header(name: str) -> str:
 
 
 def is_record(text: str) -> bool:
-    """Whether this is one of the generated files that are for the next run of the command, and not for the cluster."""
+    """Return whether `text` is a generated file that holds state for the next run instead of Kubernetes objects."""
     return text.startswith((_header("options.yaml"), _header("reconcilers.yaml")))
 
 
 def read(folder: Path) -> dict[str, str]:
-    """Return the text of the generated files after their headers, by name."""
+    """Return the text of each generated file without its header, keyed by file name."""
     found = {}
     for path in folder.glob("*.yaml"):
         if path.is_file() and not path.is_symlink():
@@ -33,30 +33,30 @@ def read(folder: Path) -> dict[str, str]:
     return found
 
 
-def compare(folder: Path, wanted: Mapping[str, str]) -> dict[Path, Difference]:
-    """Return the files that differ from `wanted`. Raises `Failure` if a file of the user is in the way."""
+def compare(folder: Path, desired: Mapping[str, str]) -> dict[Path, Difference]:
+    """Return the files that differ from `desired`. Raises `Failure` if a user's file has a desired file's name."""
     present = read(folder)
     differences: dict[Path, Difference] = {}
-    for name in sorted({*present, *wanted}):
+    for name in sorted({*present, *desired}):
         path = folder / name
-        if name not in wanted:
+        if name not in desired:
             differences[path] = "obsolete"
         elif name not in present:
             if path.exists() or path.is_symlink():
                 raise Failure(f"{path} is not a generated file; move it, or choose another folder with --output")
             differences[path] = "missing"
-        elif present[name] != wanted[name]:
+        elif present[name] != desired[name]:
             differences[path] = "outdated"
     return differences
 
 
-def update(folder: Path, wanted: Mapping[str, str]) -> dict[Path, Difference]:
-    """Write and delete files until the generated ones are those in `wanted`. Return what differed."""
-    differences = compare(folder, wanted)
+def update(folder: Path, desired: Mapping[str, str]) -> dict[Path, Difference]:
+    """Write and delete generated files so that they match `desired`. Return the files that differed."""
+    differences = compare(folder, desired)
     folder.mkdir(parents=True, exist_ok=True)
     for path, difference in differences.items():
         if difference == "obsolete":
             path.unlink()
         else:
-            path.write_text(_header(path.name) + wanted[path.name], "utf-8")
+            path.write_text(_header(path.name) + desired[path.name], "utf-8")
     return differences

@@ -1,6 +1,7 @@
-"""The objects that run a controller module in a cluster, and the files of their kustomization. Pure.
+"""Builds the Kubernetes objects that run a controller module, and the files of their kustomization. Does no I/O.
 
-Every object names its namespace, and the kustomization transforms nothing. So the files show what the cluster gets.
+Every namespaced object sets its namespace explicitly, and the kustomization has no transformers. So the files show
+exactly what is applied to the cluster.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from pysedna.controller.webhooks.conversion import with_conversion_webhook
 CERTIFICATE_FILE = "certificate.yaml"
 _HTTP_PORT = 8080
 _CERTIFICATE_DIRECTORY = "/etc/webhook"
-_MAX_NAME = 63  # of a label value
+_MAX_NAME = 63  # the maximum length of a label value
 _APP, _INSTANCE = "app.kubernetes.io/name", "app.kubernetes.io/instance"
 _NEEDED_TO_START = {
     *(("v1", kind) for kind in ("Pod", "Secret", "Service")),
@@ -46,20 +47,20 @@ class Declarations:
 
     @property
     def serves(self) -> bool:
-        """Whether the API server calls the controller."""
+        """Whether the controller serves webhooks or conversions that the API server calls."""
         return bool(self.webhooks or self.conversions)
 
 
 @dataclass(frozen=True, slots=True)
 class Instance:
-    """A Deployment and the namespaces whose objects it reconciles. Without namespaces, that is all objects."""
+    """A Deployment and the namespaces whose objects it reconciles. Empty `namespaces` means all namespaces."""
 
     name: str
     namespaces: tuple[str, ...]
 
 
 def instances(options: Options) -> list[Instance]:
-    """Return one instance or, if the options ask for it, one per namespace."""
+    """Return a single instance, or one instance per namespace with --per-namespace."""
     namespaces = tuple(sorted(set(options.namespaces)))
     if not options.per_namespace:
         return [Instance(options.name, namespaces)]
@@ -73,9 +74,9 @@ def _shortened(name: str) -> str:
 
 
 def files(declared: Declarations, options: Options, ca: bytes | None = None) -> dict[str, str]:
-    """Return the text of each file by its name.
+    """Return the text of each generated file, keyed by file name.
 
-    :param ca: the certificates in `options.ca_file`; without them, cert-manager issues a certificate
+    :param ca: the CA certificates read from `options.ca_file`; if None, cert-manager issues the webhook certificate
     :raises ValueError: the declarations contradict each other or the options
     """
     _check_webhooks(declared, options)
@@ -112,9 +113,10 @@ def files(declared: Declarations, options: Options, ca: bytes | None = None) -> 
 
 
 def leftovers(before: Mapping[str, str], after: Mapping[str, str]) -> list[str]:
-    """Return a kubectl command for each object that is no longer in the files, since `kubectl apply` deletes nothing.
+    """Return a `kubectl delete` command for each object that is in the files `before` but not in the files `after`.
 
-    CRDs and namespaces are left out, because deleting them deletes data.
+    The commands are needed because `kubectl apply` does not delete objects. CRDs and namespaces are left out, because
+    deleting them deletes data.
     """
     kept = set(_identities(after))
     return [
@@ -125,9 +127,10 @@ def leftovers(before: Mapping[str, str], after: Mapping[str, str]) -> list[str]:
 
 
 def removal_recipes(declared: Declarations, options: Options, folder: str) -> list[str]:
-    """Return how to uninstall and to delete a namespace, where the obvious command would never end.
+    """Return instructions for uninstalling the operator and for deleting a managed namespace.
 
-    That command also deletes the operator or its Role, and then nothing removes the finalizers.
+    If objects have finalizers, a plain `kubectl delete` would hang. It also deletes the operator or its Role, and then
+    nothing removes the finalizers. The instructions therefore delete the custom objects first.
 
     :param folder: the path of the files, quoted for a shell
     """
@@ -152,7 +155,7 @@ def _identities(texts: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
     for _, text in sorted(texts.items()):
         try:
             documents = yaml.load_all(text)
-        except YAMLError:  # such as a merge conflict, which generating the file again resolves
+        except YAMLError:  # for example a merge conflict, which goes away when the file is regenerated
             continue
         for document in documents:
             match document:
@@ -164,7 +167,7 @@ def _check_webhooks(declared: Declarations, options: Options) -> None:
     if options.tls_secret is not None and not declared.serves:
         raise ValueError("--tls-secret and --ca-file are for webhooks and conversions, but the controller has none")
     if options.home not in options.namespaces:
-        return  # `webhook_configurations` exempts the namespace
+        return  # `webhook_configurations` exempts the operator's own namespace from the webhooks
     for webhook in declared.webhooks:
         kind = kind_of(webhook.kind)
         if webhook.failure_policy == "Fail" and kind in _NEEDED_TO_START:
@@ -184,7 +187,8 @@ def _deployment(instance: Instance, declared: Declarations, options: Options) ->
     spread = {"maxSkew": 1, "topologyKey": "kubernetes.io/hostname", "whenUnsatisfiable": "ScheduleAnyway"}
     pod: Json = {
         "serviceAccountName": options.name,
-        "terminationGracePeriodSeconds": 45,  # the preStop hook, 30 s for the workers, and the last events
+        # Enough time for the preStop hook, 30 s for the workers to finish, and sending the last events.
+        "terminationGracePeriodSeconds": 45,
         "securityContext": {"runAsNonRoot": True, "runAsUser": 65532, "seccompProfile": {"type": "RuntimeDefault"}},
         "topologySpreadConstraints": [{**spread, "labelSelector": {"matchLabels": labels}}],
         "containers": [_container(instance, declared, options)],
@@ -197,7 +201,7 @@ def _deployment(instance: Instance, declared: Declarations, options: Options) ->
         "kind": "Deployment",
         "metadata": {"name": instance.name, "namespace": options.home, "labels": labels},
         "spec": {
-            # If the manifest had a number, each `kubectl apply` would undo `kubectl scale`.
+            # A sharded Deployment omits `replicas`. Otherwise each `kubectl apply` would undo `kubectl scale`.
             **({} if options.sharded else {"replicas": 2}),
             "selector": {"matchLabels": labels},
             "template": {"metadata": {"labels": labels}, "spec": pod},
@@ -206,7 +210,8 @@ def _deployment(instance: Instance, declared: Declarations, options: Options) ->
 
 
 def _container(instance: Instance, declared: Declarations, options: Options) -> Json:
-    # A cache may need the conversion webhook to sync, and the Service leads only to pods that are ready.
+    # A cache may need the conversion webhook in order to sync, but the Service routes only to ready pods. So with
+    # conversions, the readiness probe must not wait for the caches.
     ready = "/readyz/webhooks" if declared.conversions else "/readyz"
     container: Json = {
         "name": "controller",
@@ -234,7 +239,8 @@ def _container(instance: Instance, declared: Declarations, options: Options) -> 
         container["args"].append(f"--webhook-cert-dir={_CERTIFICATE_DIRECTORY}")
         container["ports"].append({"name": "webhook", "containerPort": PORT})
         container["volumeMounts"] = [{"name": "certificate", "mountPath": _CERTIFICATE_DIRECTORY, "readOnly": True}]
-        container["lifecycle"] = {"preStop": {"sleep": {"seconds": 5}}}  # until the Service no longer leads here
+        # Keep serving during shutdown until the Service has stopped routing requests to this pod.
+        container["lifecycle"] = {"preStop": {"sleep": {"seconds": 5}}}
     return container
 
 
@@ -243,7 +249,7 @@ def _probe(path: str) -> Json:
 
 
 def _webhook_metadata(options: Options) -> Json:
-    """Return the name and namespace of the Service, which its Certificate and Secret share."""
+    """Return the name and namespace of the webhook Service. The Certificate and the Secret use the same name."""
     return {"name": f"{options.name}-webhook", "namespace": options.home}
 
 
@@ -255,8 +261,8 @@ def _service(options: Options) -> Json:
 def _certificates(options: Options) -> Iterator[Json]:
     """Yield the objects that make cert-manager issue the certificate of the Service.
 
-    It has a CA of its own, so that the caBundle stays valid when the certificate is renewed. With a self-signed
-    certificate, calls would fail after each renewal until the kubelet has updated the volume.
+    The certificate is signed by a dedicated CA, so that the caBundle stays valid when the certificate is renewed. With
+    a self-signed certificate, webhook calls would fail after each renewal until the kubelet has updated the volume.
     """
 
     def manifest(kind: str, name: str, **spec: object) -> Json:

@@ -1,4 +1,7 @@
-"""`Options`: what `pysedna manifests` cannot learn from the controller. The generated folder keeps them in a file."""
+"""`Options`: the settings of `pysedna manifests` that do not come from the controller module.
+
+The options are saved in a file in the generated folder.
+"""
 
 import re
 
@@ -12,14 +15,14 @@ OPTIONS_FILE = "options.yaml"
 
 # A Service's name starts with a letter, and the name of a Deployment needs room for a suffix.
 _NAME = re.compile(r"[a-z]([-a-z0-9]{0,38}[a-z0-9])?")
-# Built-in ClusterRoles, kube-system, and the service account of every pod that names none.
+# These names would collide with built-in ClusterRoles, the namespace kube-system, or the default ServiceAccount.
 _RESERVED = ("admin", "cluster-admin", "edit", "view", "kube", "default")
 
 
 class Options(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
-    """The options, under their names on the command line. Paths are relative to the generated folder.
+    """The options of `pysedna manifests`, serialized under their command-line names.
 
-    Raises ValueError if one is invalid.
+    Paths are relative to the generated folder. Raises ValueError if an option is invalid.
     """
 
     controller: str
@@ -59,7 +62,7 @@ class Options(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, for
 
 
 def check_name(name: str, option: str) -> None:
-    """Raise ValueError unless the generated objects can have this name."""
+    """Raise ValueError if `name` cannot be used as the name of the generated objects."""
     if not _NAME.fullmatch(name):
         raise ValueError(f"{option}: expected a letter and at most 39 more of a-z, 0-9 and '-', got {name!r}")
     if name in _RESERVED:

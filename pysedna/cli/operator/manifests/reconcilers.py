@@ -1,7 +1,8 @@
-"""Remembers the reconcilers of a release, and warns of what the next one would leave behind. Pure.
+"""Records the reconcilers of a release, and warns about objects that the next release would abandon. Does no I/O.
 
-A cluster knows a reconciler only by its name, which is in its finalizer and in a label of its children. An operator
-looks for neither under another name, nor among kinds that it does not own.
+In the cluster, a reconciler is identified only by its name, which appears in its finalizer and in a label on its
+children. If a reconciler is renamed, the operator no longer finds the old finalizers and children. If a kind is removed
+from `owns`, the operator no longer looks for children of that kind.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -13,7 +14,7 @@ from informers import YAMLError, yaml
 RECONCILERS_FILE = "reconcilers.yaml"
 
 Owned = Mapping[str, Sequence[str]]
-"""The kinds in `owns` by the name of the reconciler. They have no version, as in "Deployment.apps"."""
+"""Maps the name of each reconciler to the kinds in its `owns`. Kinds have no version, as in "Deployment.apps"."""
 
 
 def to_yaml(owned: Owned) -> str:
@@ -48,5 +49,5 @@ def _list_command_hint(name: str, kinds: Sequence[str]) -> str:
 def _read(texts: Mapping[str, str]) -> Owned:
     try:
         return msgspec.convert(yaml.load(texts.get(RECONCILERS_FILE, "{}")), dict[str, list[str]])
-    except (YAMLError, msgspec.ValidationError):  # such as a merge conflict, which generating the file again resolves
+    except (YAMLError, msgspec.ValidationError):  # for example a merge conflict, which regenerating the file removes
         return {}

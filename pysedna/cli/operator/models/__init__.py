@@ -1,7 +1,7 @@
 """`pysedna models`: prints typed classes for custom kinds, like kopium of kube-rs.
 
-`shapes` decides which classes there are and what they are called, `embedded` recognizes the parts that lightkube has
-classes for, and `source` has datamodel-code-generator write the module.
+The module `shapes` decides which classes to generate and how to name them. `embedded` recognizes the parts of a schema
+for which lightkube already has classes. `source` runs datamodel-code-generator to write the Python module.
 """
 
 from collections.abc import Sequence
@@ -35,8 +35,8 @@ def command(
 ) -> None:
     """Print a Python module with typed classes for the kinds that CRDs define.
 
-    Each CRD is a YAML or JSON file, whose other objects are ignored, `-` for standard input, or the name of a
-    CustomResourceDefinition in the cluster, such as certificates.cert-manager.io.
+    Each CRD argument is a YAML or JSON file, `-` for standard input, or the name of a CustomResourceDefinition in the
+    cluster, such as certificates.cert-manager.io. Objects in a file that are not CRDs are ignored.
     """
     from informers.support import needs_extra
 

@@ -1,4 +1,7 @@
-"""Recognizes the built-in types in a schema, such as a pod template. A CRD has their fields, but not their names."""
+"""Recognizes built-in Kubernetes types, such as a pod template, inside the schema of a CRD.
+
+A CRD contains the fields of such a type but not its name, so the types are recognized by their fields.
+"""
 
 from functools import cache
 from types import UnionType
@@ -9,7 +12,7 @@ from lightkube.models import batch_v1, core_v1, meta_v1
 
 from informers import Json
 
-# Types with few and common field names are left out, because unrelated objects would match them.
+# Types that have only a few fields with generic names are left out, because unrelated objects would match them.
 _CANDIDATES: tuple[type[msgspec.Struct], ...] = (
     core_v1.PodTemplateSpec,
     core_v1.PodSpec,
@@ -34,18 +37,18 @@ _CANDIDATES: tuple[type[msgspec.Struct], ...] = (
     batch_v1.JobSpec,
     meta_v1.LabelSelector,
 )
-_COMMON = {"key", "name", "operator", "value"}  # an HTTP header is not an EnvVar
+_COMMON = {"key", "name", "operator", "value"}  # too generic: an HTTP header with name and value is not an EnvVar
 _SCALARS = {"string": str, "integer": int, "boolean": bool, "number": float}
 
 
 def built_in_class(schema: Json) -> type | None:
-    """Return the lightkube class that covers all fields of a schema and has few others; None if there is none."""
+    """Return the lightkube class that has all fields of the schema and few additional fields, or None."""
     return next((cls for cls in _CANDIDATES if _resembles(schema, cls) and _fits(schema, cls)), None)
 
 
 def _resembles(schema: Json, cls: type) -> bool:
     fields, properties = _fields(cls), schema.get("properties") or {}
-    if "spec" in fields:  # a template is known by its spec, and may come without metadata
+    if "spec" in fields:  # recognize a template by its spec alone, because the schema may omit its metadata
         return _resembles(properties.get("spec", {}), _members(fields["spec"].type)[0])
     return 2 * len(properties) > len(fields) and not properties.keys() <= _COMMON
 

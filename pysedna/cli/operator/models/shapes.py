@@ -1,6 +1,7 @@
-"""Reduces the schemas of kinds to their structure, with one named definition per class. Pure.
+"""Reduces the schemas of kinds to their structure, with one named definition per class. Does no I/O.
 
-Defaults and limits are left to the server. A default in a class would be sent, and so be owned by the operator.
+Defaults and limits are removed, because the API server applies them. If a class had a default, the operator would send
+that value and so become the owner of the field.
 """
 
 import builtins
@@ -21,7 +22,7 @@ from pysedna.cli.operator.models.embedded import built_in_class
 _OPEN = "x-kubernetes-preserve-unknown-fields"
 _IMPORTED = {"Annotated", "Any", "CustomResource", "Literal", "Meta", "Struct", "UnsetType"}
 _WORD = re.compile(r"[A-Z]{2,}s(?![a-z])|IPv\d|[A-Z]+\d*(?![a-z])|[A-Z]?[a-z]+\d*|\d+")
-# A field with one of these names would hide it from the fields below.
+# A field with one of these names would shadow the type or function of that name for the later fields of its class.
 _HIDDEN = {"bool", "dict", "field", "float", "int", "list", "str"}
 _SINGULARS = (("ies$", "y"), ("(ss|ch|sh|x|tus|lias)es$", r"\1"), ("(?<!s|u|i)(?<!lia)(?<!Tl|Dn)s$", ""))
 
@@ -29,7 +30,8 @@ _SINGULARS = (("ies$", "y"), ("(ss|ch|sh|x|tus|lias)es$", r"\1"), ("(?<!s|u|i)(?
 def field_names(keys: Iterable[str], inherited: Iterable[str] = ()) -> dict[str, str]:
     """Return the Python name for each key of an object: "pod_ips" for podIPs, "from_" for from."""
     names, taken = {}, {*keyword.kwlist, *_HIDDEN, *inherited}
-    for key in sorted(keys, key=lambda key: key != _snake(key)):  # Istio has mirror_percent and mirrorPercent
+    # Keys that are already in snake_case go first and keep their name. Istio has both mirror_percent and mirrorPercent.
+    for key in sorted(keys, key=lambda key: key != _snake(key)):
         name = _snake(key)
         while name in taken:
             name += "_"
@@ -39,14 +41,14 @@ def field_names(keys: Iterable[str], inherited: Iterable[str] = ()) -> dict[str,
 
 
 def definitions(kinds: Mapping[str, Json]) -> dict[str, Json]:
-    """Return the JSON Schema of each class by its name, for the openAPIV3Schema of each kind by its name."""
+    """Return the JSON Schema of each class, keyed by class name. `kinds` maps each kind to its openAPIV3Schema."""
     found = _Classes()
     roots = {kind: found.body(_root(schema), (kind,)) for kind, schema in kinds.items()}
     taken = {*kinds, *_IMPORTED, *found.imported, *keyword.kwlist, *vars(builtins)}
-    wanted = Counter(name for each in found.classes.values() for name in each.names())
+    name_counts = Counter(name for each in found.classes.values() for name in each.names())
     named = {}
     for each in sorted(found.classes.values(), key=lambda each: (len(each.paths[0]), -len(each.paths))):
-        unique = [name for name in each.names() if wanted[name] == 1]
+        unique = [name for name in each.names() if name_counts[name] == 1]
         shared = each.names() if len(each.paths) > 1 else []
         first = _names(each.paths[0])
         numbered = (f"{first[-1]}{number}" for number in count(2))
@@ -59,13 +61,13 @@ def definitions(kinds: Mapping[str, Json]) -> dict[str, Json]:
 
 
 def _root(schema: Json) -> Json:
-    """Return the fields that a `CustomResource` declares."""
+    """Return the schema of a kind with only the fields that its `CustomResource` subclass has to declare."""
     properties = dict(schema.get("properties") or {})
     if schema.get(_OPEN):
         properties = {"spec": {"type": "object"}, "status": {"type": "object"}} | properties
     for name in ("apiVersion", "kind", "metadata"):
         properties.pop(name, None)
-    if "status" in properties:  # a reconcile starts with an empty one
+    if "status" in properties:  # no status field can be required, because a reconcile starts with an empty status
         properties["status"] = {**properties["status"], "required": []}
     return {**schema, "properties": properties}
 
@@ -77,13 +79,13 @@ class _Class:
     uses: list[Json] = field(default_factory=list)
 
     def names(self) -> list[str]:
-        """Return the names that suit every use of the class."""
+        """Return the candidate names that fit every path at which the class is used."""
         first, *others = map(_names, self.paths)
         return [name for name in first if all(name in other for other in others)]
 
 
 class _Classes:
-    """Collects the objects of schemas. Those with the same field name and structure share a class."""
+    """Collects a class for each object in the schemas. Objects with the same field name and structure share a class."""
 
     def __init__(self) -> None:
         self.classes: dict[bytes, _Class] = {}
@@ -111,7 +113,7 @@ class _Classes:
             return {"type": type_, "enum": values}
         if isinstance(schema.get("additionalProperties"), dict):
             return {"type": "object", "additionalProperties": self._element(schema["additionalProperties"], path)}
-        # A class would lose the fields that the schema does not list.
+        # Keep an object that allows unlisted fields as a dict, because a class would drop those fields.
         if not schema.get("properties") or schema.get(_OPEN) or schema.get("x-kubernetes-embedded-resource"):
             return {"type": type_} if type_ else {}
         if path[1:] != ("Status",) and (cls := built_in_class(schema)):
@@ -128,16 +130,19 @@ class _Classes:
         identity = [path if len(path) == 2 else path[-1], fields, sorted(body["required"])]
         known = self.classes.setdefault(msgspec.json.encode(identity, order="sorted"), _Class(body))
         insort(known.paths, path, key=len)
-        known.uses.append({"$ref": id(known)})  # until the class has a name
+        known.uses.append({"$ref": id(known)})  # a placeholder, which `definitions` replaces once the class has a name
         return known.uses[-1]
 
 
 def _names(path: tuple[str, ...]) -> list[str]:
-    """Return the possible names of a class, shortest first: that of its field, then with more of its parents."""
+    """Return the candidate names for the class at `path`, shortest first.
+
+    The candidates consist of the name of the field, prefixed with more and more of the names of its parents.
+    """
     kind, *steps = path
     inner = [step for step in steps[:-1] if step != "Spec"] + steps[-1:]
     suffixes = ["".join(inner[start:]) for start in reversed(range(len(inner)))]
-    if steps[-1] in ("Spec", "Status", "Metadata") or len(steps) == 1:  # they say too little alone
+    if steps[-1] in ("Spec", "Status", "Metadata") or len(steps) == 1:  # these names are too generic without a prefix
         del suffixes[0]
     names = {*suffixes, *(kind + suffix for suffix in suffixes), kind + "".join(steps)}
     return sorted(filter(str.isidentifier, names), key=lambda name: (len(name), name))

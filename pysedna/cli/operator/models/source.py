@@ -18,7 +18,7 @@ def module_source(crds: Sequence[Json], api_versions: Sequence[str] = ()) -> str
     """Return a module with a class for each kind and for its parts.
 
     :param crds: CustomResourceDefinitions
-    :param api_versions: such as "example.com/v1"; kinds that have none of them get their storage version
+    :param api_versions: the versions to use, such as "example.com/v1"; other kinds use their storage version
     :raises ValueError: a CRD is incomplete, two kinds have the same name, or no CRD has one of `api_versions`
     """
     schemas = dict(_version(crd, api_versions) for crd in crds)
@@ -40,10 +40,10 @@ def _versions(crd: Json) -> dict[str, Json]:
     return {f"{crd['spec']['group']}/{version['name']}": version for version in crd["spec"]["versions"]}
 
 
-def _version(crd: Json, wanted: Sequence[str]) -> tuple[GroupVersionKind, Json]:
+def _version(crd: Json, chosen: Sequence[str]) -> tuple[GroupVersionKind, Json]:
     try:
         versions = _versions(crd)
-        best = max(versions, key=lambda name: (name in wanted, versions[name]["served"], versions[name]["storage"]))
+        best = max(versions, key=lambda name: (name in chosen, versions[name]["served"], versions[name]["storage"]))
         return GroupVersionKind(best, crd["spec"]["names"]["kind"]), versions[best]["schema"]["openAPIV3Schema"]
     except KeyError as error:
         raise ValueError(f"the CRD {crd.get('metadata', {}).get('name')} lacks the field {error}") from None
@@ -81,7 +81,10 @@ def _generate(classes: Mapping[str, Json], kinds: Mapping[str, str]) -> str:
 
 
 def _with_none(text: str) -> str:
-    """Make an absent field None, as in lightkube's classes. The generator has no option for that."""
+    """Rewrite the generated code so that an absent field is None instead of UNSET, as in lightkube's classes.
+
+    The generator has no option for this.
+    """
     imports = "from msgspec import Struct, field" if "(Struct, " in text else "from msgspec import field"
     text = re.sub(r"^from msgspec import .*\n", "", text, count=1, flags=re.MULTILINE)
     text = re.sub(r"^(?=from pysedna\.controller import)", f"{imports}\n", text, count=1, flags=re.MULTILINE)
@@ -96,7 +99,7 @@ def _complete(text: str, kind: str, api_version: str) -> str:
     def complete(match: re.Match[str]) -> str:
         fields = _STATUS.sub(r"    status: \1\2 = field(default_factory=\1)", match[2])
         docstring = f"{match[1].rstrip()}\n\n" if match[1] else ""
-        # With an empty `rename`, the inherited camelCase does not apply to a field whose name has an underscore.
+        # `rename={}` turns off the inherited camelCase renaming, which would change field names with an underscore.
         rename = ", rename={}" if re.search(r"^    \w+_\w+: ", fields, re.MULTILINE) else ""
         head = f"class {kind}(CustomResource, omit_defaults=True{rename}):"
         return f'{head}\n{docstring}    api_version = "{api_version}"\n{fields}'
