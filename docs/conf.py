@@ -11,13 +11,14 @@ from pathlib import Path
 
 from sphinx.util import logging
 
-sys.path.append(str(Path(__file__).parent))  # for signatures.py
+sys.path.append(str(Path(__file__).parent))  # for links.py and signatures.py
 
 project = "pysedna"
 copyright = "The pysedna developers"
 release = metadata.version("pysedna")
 
 extensions = [
+    "links",
     "myst_parser",
     "signatures",
     "sphinx.ext.autodoc",

@@ -18,6 +18,7 @@ import sys
 from functools import cache
 from importlib import import_module
 from pathlib import Path
+from pkgutil import resolve_name
 
 from docutils import nodes
 from sphinx import addnodes
@@ -28,6 +29,14 @@ ALIASES = {
     name: f"{page.stem}.{name}"
     for page in Path(__file__).parent.glob("reference/*.rst")
     for name in re.findall(r"\.\. type:: (\w+)", page.read_text())
+}
+# The functions that receive `**options` in the end, and so have their defaults. The
+# key is the TypedDict of the options or, if they have none, the class that takes them.
+RECEIVERS = {
+    "ClientOptions": ["informers:Client._from_source"],
+    "WorkerOptions": ["pysedna:Controller.__init__", "workqueue:WorkQueue.__init__"],
+    "ShardElector": ["leaderelection:LeaderElector.__init__"],
+    "TaskContext": ["pysedna:Context.__init__"],
 }
 LINE_LENGTH = 76  # a longer signature gets one line per parameter
 
@@ -146,12 +155,10 @@ def type_text(module, annotation):
 
 def default_text(module, default):
     match default:
-        case ast.Lambda():
-            return "..."
+        case ast.Name("_FACTORY"):
+            return "SAME_AS_THE_FACTORY"
         case ast.Name(name) if name.isupper():  # a constant that the reader cannot see
-            value = repr(getattr(sys.modules[module], name))
-            is_readable = len(value) < LINE_LENGTH and not value.startswith("<")
-            return value if is_readable else "..."
+            return repr(getattr(sys.modules[module], name))
         case ast.Call(ast.Name("field") | ast.Attribute(attr="field")):
             given = {keyword.arg: keyword.value for keyword in default.keywords}
             if "default" in given:
@@ -180,25 +187,29 @@ def rewrite(parameter, module, annotation, default):
 
 
 def options_of(function, annotation):
-    """Return the keywords of `**options: Unpack[...]`, if the docstring has them.
-
-    Other functions with the same options refer to the one that describes them.
-    """
+    """Return the keywords that `**options` stands for, with their real defaults."""
     match annotation:
         case ast.Subscript(ast.Name("Unpack"), ast.Name(name)):
             module, _ = find(function.__module__, name)
+            received = keywords_of(RECEIVERS[name])
             fields = annotated_fields(getattr(sys.modules[module], name))
-            if any(f":param {key}:" in function.__doc__ for key in fields):
-                return [
-                    inspect.Parameter(
-                        key,
-                        inspect.Parameter.KEYWORD_ONLY,
-                        default=Text("..."),
-                        annotation=Text(type_text(module, node.annotation)),
-                    )
-                    for key, (module, node) in fields.items()
-                ]
-    return []
+            return [
+                received[key].replace(annotation=Text(type_text(home, node.annotation)))
+                for key, (home, node) in fields.items()
+            ]
+    owner, taken = function.__qualname__.split(".")[0], inspect.signature(function)
+    received = keywords_of(RECEIVERS.get(owner, ()))
+    return [received[key] for key in received if key not in taken.parameters]
+
+
+def keywords_of(receivers):
+    """Return the keyword-only parameters of functions by name. The first one counts."""
+    return {
+        parameter.name: parameter
+        for receiver in reversed(receivers)
+        for parameter in function_parameters(inspect.unwrap(resolve_name(receiver)))
+        if parameter.kind is parameter.KEYWORD_ONLY
+    }
 
 
 def function_parameters(function):
@@ -208,7 +219,8 @@ def function_parameters(function):
     for name, parameter in inspect.signature(function).parameters.items():
         annotation = named[name].annotation
         default = None if parameter.default is parameter.empty else next(defaults)
-        if options := options_of(function, annotation):
+        is_options = parameter.kind is parameter.VAR_KEYWORD
+        if is_options and (options := options_of(function, annotation)):
             yield from options
         elif name not in ("self", "cls") and not name.startswith("_"):
             yield rewrite(parameter, function.__module__, annotation, default)
@@ -284,9 +296,13 @@ def lay_out(app, domain, objtype, content):
     }
     for fields in content.children:
         if isinstance(fields, nodes.field_list):
+            described = {field[0].astext().partition(" ")[2] for field in fields}
             for field in list(fields):
                 kind, _, name = field[0].astext().partition(" ")
-                if kind == "param" and name.lstrip("*") not in shown:
+                if (kind, name) == ("param", "options") and shown - described - {name}:
+                    # This field says where the other keywords are described.
+                    field[0][:] = [nodes.Text("param other_keywords")]
+                elif kind == "param" and name.lstrip("*") not in shown:
                     fields.remove(field)
 
 
