@@ -20,9 +20,13 @@ EVENTS, GAP = "events per second", "longest gap between renewals, s"
 LEASE = ("coordination.k8s.io/v1", "Lease")
 
 ABOUT = """
-A manager of `pysedna run`, on {build}, holds a Lease while an informer receives a backlog of {count:,} pod events
-again and again. The first row shows how fast the server can deliver them. In the second, another thread runs
-Python code without a pause. The leader renews its Lease every 2 s, and gives up after 10 s without a renewal.
+This benchmark checks whether watches and leader election keep up while another thread of the same process is CPU-bound.
+A manager is started with `pysedna run`, on {build}. The manager holds a Lease while one of its informers repeatedly
+receives a backlog of {count:,} pod events. The manager renews the Lease every 2 s, and gives up the leadership after 10
+s without a renewal.
+
+In the first row, no other thread is busy, so the row shows how fast the API server can deliver the events. In the
+second row, another thread runs Python code without a pause.
 """
 
 

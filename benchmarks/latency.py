@@ -25,14 +25,19 @@ ROUND_TRIP_MS, AT_ONCE, ONE_BY_ONE, WARM_UP = 10, 150, 9, 3
 ROWS = (GO, GO_WAVES, OURS, KOPF, CLOUDCOIL)
 
 ABOUT = """
-A proxy adds {delay} ms to each round trip, because writes in a cluster wait for the network and for etcd. The operator
-is running, with 4 workers, when a Page is created. The time ends when its status is written.
+The same operator is implemented with each library. For each custom resource of the kind Page, the operator creates
+child objects and then writes the Page's status. A proxy adds {delay} ms to each round trip to the API server, because
+writes in a real cluster wait for the network and for etcd. The operator is already running, with 4 workers, when a Page
+is created. The time is measured from the creation of the Page until its status is written.
 
-- *2 children* are a ConfigMap and a Secret. *10 children* are a typical application, with a Deployment and RBAC. A
-  round is the median of {singles} Pages, one at a time, after {warm_up} to warm up.
-- *Burst* is the time for {count} Pages with ten children each. CPU time and requests are those of the burst.
-- pysedna writes the ten children in two waves. The others write one child after the other, as most operators do. The
-  row "side by side" writes pysedna's waves in Go, with an `errgroup`.
+- *2 children* is the time for one Page whose children are a ConfigMap and a Secret. *10 children* is the time for one
+  Page whose children form a typical application, including a Deployment and RBAC objects. Each round creates {warm_up}
+  Pages to warm up, and then takes the median of {singles} Pages that are created one at a time.
+- *Burst* is the time for {count} Pages that are created in quick succession, with ten children each. The columns for
+  CPU time and requests are measured during this burst.
+- pysedna writes the ten children in two *waves*, which are groups of concurrent requests. The other operators write one
+  child after the other, as most operators do. The exception is the row "side by side", in which the Go operator uses an
+  `errgroup` to write the same two waves as pysedna.
 """
 
 

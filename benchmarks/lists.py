@@ -22,16 +22,18 @@ TIME, CPU, SERVER_CPU, MEMORY = "synced, s", "CPU s", "server's CPU s", "peak MB
 LISTER = str(PEERS / "lister.py")
 
 ABOUT = """
-An informer lists {count:,} running pods of about 7 KB as JSON. The first two rows use the defaults of each library:
-client-go reads protobuf and decodes every pod; pysedna reads JSON, drops managedFields, compresses the rest, and
-decodes a field when it is read. Times start after the imports.
+An informer lists {count:,} running pods, each of which is about 7 KB in JSON. The first two rows use the default
+settings of each library. client-go reads protobuf and decodes every pod. pysedna reads JSON, drops managedFields,
+compresses the rest of each pod, and decodes a field only when the program reads it. The times do not include the
+imports.
 
-No LIST request means that a watch streamed the list (WatchList). The server's memory is all that it allocated
-meanwhile.
+If the column "LIST requests" shows 0, the informer received the list as a stream of watch events (WatchList). The
+column "server's memory" is the total amount of memory that the API server allocated during the list.
 """
 ABOUT_MEMORY = """
-The peak of a process whose informer lists no pods, and {count:,} of the same pods as above. Half of their JSON is
-managedFields, which pysedna drops by default. In client-go that takes a transform.
+The table shows the peak memory of a process with one informer, first without any pods and then with {count:,} pods. The
+pods are the same as in the section "Listing pods". Half of their JSON is managedFields, which pysedna drops by default.
+In client-go, dropping managedFields requires a transform function.
 """
 
 

@@ -19,24 +19,30 @@ CPU, MEMORY = "list, CPU s", "list, peak MB"
 SILENCE, QUICK_SILENCE = 60, 30  # seconds; both must be long enough for the successor to take over
 
 ABOUT = """
-The official client has an informer, `kubernetes.informer`, and a leader election, `kubernetes.leaderelection`.
+This benchmark compares pysedna with the informer (`kubernetes.informer`) and the leader election
+(`kubernetes.leaderelection`) of the official Python client.
 
-*List:* an informer with the defaults of its library lists {count:,} running pods of about 7 KB as JSON. The official
-informer decodes every field into its models and keeps managedFields, which are almost half of the JSON. pysedna drops
-managedFields, compresses the rest, and decodes a field when it is read, so it pays later for the fields that a program
-reads. The CPU time starts after the imports; the peak memory includes them.
+*List:* an informer with the default settings of its library lists {count:,} running pods, each of which is about 7 KB
+in JSON. The official informer decodes every field into the client's model classes, and keeps managedFields, which make
+up almost half of the JSON. pysedna drops managedFields, compresses the rest of each pod, and decodes a field only when
+the program reads it. So with pysedna, the CPU time for decoding is spent later, and only for the fields that are read.
+The CPU time does not include the imports, but the peak memory does.
 
-*Two leaders:* two candidates share a Lease, with a lease duration of {duration} s, a renew deadline of {deadline} s and
-a retry period of {retry} s. Just after a renewal, the leader's connection goes silent for {silence} s: a proxy keeps it
-open but forwards nothing, like a load balancer that hangs. Each leader works until its elector tells it to stop. The
-times count from the start of the silence, and the measurement ends with the silence: an old leader that works for
-{silence} s has not stopped at all. A run fails if a candidate crashes, or if the successor does not take over.
+*Two leaders:* two candidates compete for one Lease, with a lease duration of {duration} s, a renew deadline of
+{deadline} s and a retry period of {retry} s. Just after the leader has renewed the Lease, its connection to the API
+server goes silent for {silence} s. During this silence, a proxy keeps the connection open but forwards nothing, like a
+load balancer that hangs. Each leader keeps working until its elector tells it to stop.
 
-Both electors ran with their default request timeouts. The official `LeaseLock` sets no timeout, and its elector checks
-the renew deadline only between requests, so the old leader works for as long as its request hangs. pysedna's timeout is
-{timeout:g} s, and a thread that sends no requests ends the leadership at the renew deadline.
+The times in the table are measured from the start of the silence, and the measurement ends when the silence ends. So if
+the table shows that the old leader works for {silence} s, the old leader did not stop at all. A run fails if a
+candidate crashes, or if the second candidate (the successor) does not take over.
 
-To repeat only this table, run `make bench BENCH_ARGS=official`.
+Both electors ran with their default request timeouts. The official `LeaseLock` sets no timeout, and the official
+elector checks the renew deadline only between requests. So the old leader keeps working for as long as its request
+hangs. In pysedna, a request of the elector times out after {timeout:g} s. In addition, a separate thread ends the
+leadership at the renew deadline; this thread sends no requests, so a hanging request cannot block it.
+
+To measure only this table again, run `make bench BENCH_ARGS=official`.
 """
 
 

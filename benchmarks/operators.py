@@ -38,19 +38,28 @@ FOLDERS = (
 )
 
 ABOUT = """
-On loopback, only CPU time counts. Each of {count:,} existing Pages gets a ConfigMap, a Secret and a status, which are
-checked afterwards. Every operator in `benchmarks/peers` has 4 workers, and no leader election, Events or rate limit.
-None of them logs anything about an object that it has reconciled successfully.
+In this benchmark, the operators reach the API server over the loopback interface without an added delay, so the results
+depend only on CPU time. When an operator starts, {count:,} Pages (the custom resources of the benchmark) already exist.
+The operator gives each Page a ConfigMap, a Secret and a status, and the benchmark checks these results afterwards.
+
+The source code of the operators is in `benchmarks/peers`. Every operator has 4 workers, and runs without leader
+election, Events or a rate limit. No operator logs anything about an object that it has reconciled successfully.
 
 - *Converged* is the time from the first reconcile until all Pages are Ready.
-- *Requests* are counted by the server, without lists and watches.
-- *Restart* is the time until a new process has checked every Page, imports included.
-- *Repair* is the time from deleting a ConfigMap until a watch shows the new one.
-- controller-runtime uses `CreateOrUpdate`. The row "apply" uses server-side apply, as pysedna does. Only pysedna turns
-  off the server's search for duplicate keys.
-- kopf runs without uvloop, and its memory and restart include the imports of the official client. It does not
-  repair edited children until it restarts.
-- cloudcoil uses `ctx.ensure`, as its documentation does, which reads each child from the server.
+- *Requests* are counted by the API server. Lists and watches are not included.
+- *Restart* is the time that a restarted operator needs to check every Page, including the time for its imports.
+- *Repair* is the time from the deletion of a ConfigMap until a watch shows that the operator has re-created it.
+- The row "controller-runtime" uses `CreateOrUpdate`. The row "controller-runtime, apply" uses server-side apply, as
+  pysedna does. Only pysedna turns off the API server's check for duplicate keys in the request body
+  (`fieldValidation=Ignore`).
+- kopf runs without uvloop. Its figures for memory and restart include importing the official Kubernetes client. If
+  someone edits a child, the kopf operator does not repair the child until the operator restarts.
+- The cloudcoil operator uses `ctx.ensure`, as cloudcoil's documentation does. `ctx.ensure` reads each child from the
+  API server.
+"""
+ABOUT_SCALE = """
+This benchmark runs the pysedna operator from the section "Operators" again, on {build}. The second row has ten times as
+many Pages as the first row.
 """
 
 
@@ -73,7 +82,7 @@ def scale(setting: Setting) -> Table:
     """Measure pysedna's operator with ten times as many objects."""
     counts = {f"{count:,} objects": count for count in (setting.size(COUNT), setting.size(10 * COUNT))}
     few, many = counts
-    table = Table("Ten times the objects", f"The same operator in pysedna, on {setting.programs.ours.build}.")
+    table = Table("Ten times the objects", ABOUT_SCALE.format(build=setting.programs.ours.build))
     table.goals = [Goal(many, column, 1.25, few) for column in (CPU, REQUESTS)]
     setting.cluster.install_crds([CRD])
     table.measure({row: partial(measure, setting, OURS, count) for row, count in counts.items()}, rounds=1)

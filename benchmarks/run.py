@@ -44,18 +44,25 @@ PAGE, CHART = "internals/benchmarks.md", "images/benchmark.svg"
 CHARTED = ("latency", "operators")
 
 INTRODUCTION = """
-`make bench` writes this page in about 24 minutes; do not edit it. It installs the other libraries into
-`~/.cache/pysedna/benchmarks`, and keeps the figures of each round in `build/benchmarks`. To repeat only some tables,
-name them: `make bench BENCH_ARGS="latency lists"`. The others keep their figures and dates.
+`make bench` generates this page in about 24 minutes, so do not edit the page by hand. The command installs the
+libraries that pysedna is compared with into `~/.cache/pysedna/benchmarks`, and saves the raw figures in
+`build/benchmarks`. To measure only some tables again, pass their names: `make bench BENCH_ARGS="latency lists"`. The
+name of a table is at the start of the last paragraph of its section. The other tables keep their figures and dates.
 
-Each table has a new kube-apiserver and etcd on the same machine as the clients, over TLS; etcd does not wait for the
-disk. The rows take turns, and a figure is the median of its rounds. Times vary, so compare only within a table. Goals
-were set before measuring, and must hold in every round. Where a goal has been changed, the text says so.
-[Performance](performance.md#where-go-is-ahead) explains the missed ones. MB means MiB.
+Each table is measured with a newly started kube-apiserver and etcd, which run on the same machine as the clients. The
+clients connect over TLS, and etcd does not wait for its writes to reach the disk. In each *round*, every row of the
+table is measured once, and the table shows the median of the rounds. Times vary from run to run, so compare figures
+only within one table. MB means MiB.
 
-The goals for CPU time are relative to kopf, the most widely used operator library in Python. The ratios to Go are shown
-without a goal. The method has changed in December 2026: no operator logs a line per object or child any more. Until
-then, pysedna was measured with its default level, which logs each write, while the others logged nothing.
+Most sections also have a table of *goals*, which are limits that we set for pysedna before measuring. A goal counts as
+reached only if it holds in every round. If we have changed a goal since, the text of the section says so.
+[Performance](performance.md#where-go-is-ahead) explains the missed goals that compare pysedna with Go.
+
+The goals for the CPU time of operators are relative to kopf, the most widely used operator library in Python. The
+ratios to the CPU time of the Go operator are shown without a goal.
+
+We changed the method of measurement in December 2026: now no operator logs a line for each object or child. Until then,
+pysedna was measured with its default log level, which logs each write, while the other operators logged nothing.
 """
 TRIAL = "**This is a trial, which only checks that everything works. Its figures mean nothing.**"
 

@@ -22,8 +22,9 @@ JOB = (SEDNA, "FederatedLearningJob")
 REQUESTS, RECONCILES = "requests per job", "reconciles per job"
 
 ABOUT = """
-`pysedna manager`, on {build}, runs FederatedLearningJobs with five workers each on a simulated node, until all workers
-are active. *Repair* is the time from deleting a worker's pod until a watch shows a new one.
+In this benchmark, `pysedna manager` runs on {build} and starts FederatedLearningJobs on a simulated node. Each job has
+five workers, and the measurement lasts until all workers are active. *Repair* is the time from the deletion of a
+worker's pod until a watch shows the replacement pod.
 """
 
 

@@ -23,17 +23,20 @@ COMPUTE_MS, COMPUTED, COUNT, PROBES = 50, 100, 400, 40
 LEASE, RENEW, RETRY = 6, 4, 1  # seconds; shorter than the defaults, to keep the run short
 
 ABOUT = """
-The operator from above, on {build}, is running when {count:,} Pages are created. In the rows "computing" there are
-{computed:,}, and each reconcile also computes for {compute} ms.
-Several replicas run with `--sharded`, a lease of {lease} s and a retry period of {retry} s. A single one runs
-without a Lease. All share the machine's cores with the server.
+This benchmark runs one or several replicas of the pysedna operator from the section "Operators", on {build}. The
+replicas are already running when {count:,} Pages are created. In the rows labeled "computing", only {computed:,} Pages
+are created, and each reconcile also computes for {compute} ms.
 
-The goal for two computing replicas has changed in December 2026. It used to limit the time until all Pages are Ready.
-That time cannot fall much on two cores that the API server uses too. The goal now limits the CPU time of the busiest
-replica, and the time is shown without a goal.
+If there are several replicas, they run with `--sharded`, a lease duration of {lease} s and a retry period of {retry} s.
+A single replica runs without a Lease. All replicas share the machine's cores with the API server.
 
-*Takeover* is the time from SIGKILL until the other replicas have reconciled all Pages of the killed one. Its goal is
-one lease and two retry periods.
+We changed the goal for the row "computing, 2 replicas" in December 2026. The old goal limited the time until all Pages
+are Ready. But a second replica cannot shorten that time much on a machine whose two cores are also used by the API
+server. The new goal limits the CPU time of the busiest replica, and the time until all Pages are Ready is shown without
+a goal.
+
+*Takeover* is the time from killing one replica with SIGKILL until the other replicas have reconciled all Pages of the
+killed replica. The goal for the takeover is at most one lease duration plus two retry periods.
 """
 
 
