@@ -145,6 +145,8 @@ class Registration:
     def __init__(self, delivery: Delivery, on_remove: Callable[[Delivery], None]) -> None:
         self._delivery = delivery
         self._on_remove = on_remove
+        self.name = delivery.name
+        """The name of the handler in logs, metrics and errors."""
 
     def has_synced(self) -> bool:
         """Return whether the informer has synced and this handler has processed all initial events."""

@@ -212,6 +212,12 @@ def test_wait_for_sync_of_several_names_all_that_are_missing(source, informers):
     wait_for_sync()
 
 
+def test_wait_for_sync_names_a_handler_that_has_not_synced(informers):
+    registration = informers(RecordingListWatch(), name="pods").add_event_handler(on_event=print)
+    with pytest.raises(SyncTimeout, match="pods"):
+        wait_for_sync(registration, timeout=0.05)
+
+
 # ---- kinds that come and go
 
 
