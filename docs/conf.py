@@ -1,6 +1,6 @@
 """Settings of the documentation site, which `make docs` builds.
 
-Each folder beside this file is a section of the site.
+The pages in `parts` group all other pages for the sidebar.
 """
 
 import enum

@@ -173,7 +173,7 @@ def _fill(table: _Table, status: InformerStatus) -> None:
         table.highest("informer_lag_seconds", text, name, status.lag)
     table.count(
         "informer_time_travel",
-        "Number of events dropped because the cache had a newer version.",
+        "Number of events dropped because the cache had the same or a newer version.",
         name,
         status.time_travel,
     )

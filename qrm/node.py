@@ -171,7 +171,7 @@ def _choose_backends(config: NodeConfig, capabilities: Capabilities) -> tuple[st
 
 def _limits_of_map(maps: MapInitializer) -> str:
     problem = maps.status.evaluator
-    return f"this process does not make the kernel follow it: {problem}" if problem else ""
+    return f"this process does not make the kernel use the map: {problem}" if problem else ""
 
 
 def _limits_of_scores(adjuster: ScoreAdjuster) -> str:

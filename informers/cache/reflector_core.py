@@ -63,7 +63,7 @@ class ReflectorConfig:
 
     def __post_init__(self) -> None:
         if self.page_size < 0:
-            raise ValueError(f"page_size: expected a number of objects, or 0 for one piece, got {self.page_size}")
+            raise ValueError(f"page_size: expected a number of objects, or 0 to disable paging, got {self.page_size}")
 
 
 _CONSISTENT = ""

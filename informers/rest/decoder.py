@@ -219,7 +219,7 @@ class ObjectDecoder:
             event = _split_event(line)
             obj = self._decode(event.object)
             if event.type is None or event.type not in _CHANGES or not obj.key.name:
-                raise ValueError("expected a change of an object with a name")
+                raise ValueError("expected an event whose object has a name")
         except (*BROKEN, ValueError, KeyError) as error:
             return _malformed_event(line, error)
         return WatchEvent(event.type, obj)

@@ -613,7 +613,7 @@ class Resource(Generic[ModelT]):
         deadline = self._deadline(timeout)
         for argument, value in (("uid", uid), ("resource_version", resource_version)):
             if value == "":
-                raise ValueError(f'{argument}: expected that of the object, or None for no precondition, got ""')
+                raise ValueError(f'{argument}: expected the value that the object has, or None, got ""')
         preconditions = query_of(uid=uid, resourceVersion=resource_version)
         body = delete_options(propagation, grace_period, preconditions, dry_run)
         deleted = self._fetch(self._request("delete", key, None, deadline, body=body), deadline)

@@ -123,7 +123,9 @@ class Simulation:
         worker: Callable[[str, int], object] | None = None,
     ) -> None:
         if not names or "" in names or len(set(names)) < len(names):
-            raise ValueError(f"names of candidates must be unique and not empty, and there must be one, got {names!r}")
+            raise ValueError(
+                f"names of candidates must be unique and not empty, and at least one is needed, got {names!r}"
+            )
         self.config = config
         self.now = 0
         """The next tick to run."""

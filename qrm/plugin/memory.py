@@ -229,7 +229,7 @@ class NodeMemory:
             raise InvalidRequest(f"{request}: NUMA node {min(unknown)} in the topology hint does not exist")
         if len(nodes) > 1 and not request.exclusive:
             raise InvalidRequest(
-                f"{request}: the topology hint {nodes} has more NUMA nodes than one, but no numa_exclusive"
+                f"{request}: the topology hint {nodes} has several NUMA nodes, which needs numa_exclusive"
             )
         if obstacle := self._others(request).obstacle(request, nodes):
             raise NotEnoughMemory(f"{request} needs {_mib(request.size)} on NUMA nodes {list(nodes)}: {obstacle}")

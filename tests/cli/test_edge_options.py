@@ -22,7 +22,7 @@ from pysedna.testing import FakeClient
         (["--edge-any-client"], "--edge-any-client needs --edge HOST:PORT"),
         (["--edge", "0.0.0.0:9000"], "exactly one way to check who connects"),
         (["--edge", "0.0.0.0:9000", "--edge-any-client", "--edge-account", "a:b"], "exactly one way"),
-        (["--edge", "0.0.0.0:9000", "--edge-any-client", "--edge-key", "FILE"], "need each other"),
+        (["--edge", "0.0.0.0:9000", "--edge-any-client", "--edge-key", "FILE"], "must be given together"),
         (["--edge", "0.0.0.0:9000", "--edge-client-ca", "FILE"], "needs --edge-certificate"),
         (
             ["--edge=:0", "--edge-any-client", "--edge-secret=s", "--edge-key", "FILE", "--edge-certificate", "FILE"],

@@ -40,4 +40,4 @@ def settle(world: World) -> None:
             return
         for move in moves:
             world.make(move)
-    raise AssertionError(f"the model does not come to rest: {moves}")
+    raise AssertionError(f"the model does not converge: {moves}")

@@ -223,7 +223,7 @@ def test_polling_converges_unless_it_writes() -> None:
 
     assert_converges(operator(lambda app, context: Result(requeue_after=1)), [create])
     text = report(operator(stamps))
-    assert "does not come to rest" in text
+    assert "does not converge" in text
     assert len(text.splitlines()) < 30
     assert_converges(operator(stamps), [create], quiet=60)
 
@@ -242,7 +242,7 @@ def test_nothing_may_be_left_after_deletion() -> None:
     def leaks(app: Json, context: Context) -> None:
         context.client.resource(CONFIG).apply(config("a-settings"), field_manager="test")
 
-    assert "left after deletion:\n+ ConfigMap/default/a-settings" in (text := report(operator(leaks)))
+    assert "left after the deletion:\n+ ConfigMap/default/a-settings" in (text := report(operator(leaks)))
     assert text.endswith('pass ignore=["ConfigMap"].')
     assert_converges(operator(leaks), [create, delete], ignore=["ConfigMap"])
     stuck = operator(correct, finalize=lambda app, context: Result(requeue_after=5))

@@ -153,7 +153,7 @@ def _scenario(
     )
     if scenario.limit > _LONGEST:
         raise ValueError(
-            f"this would take {scenario.limit} simulated seconds, but at most {_LONGEST} are allowed: use lower times"
+            f"this would take {scenario.limit} simulated seconds, but the limit is {_LONGEST}: use shorter durations"
         )
     return scenario
 

@@ -221,7 +221,7 @@ def _reject_options_before(subcommand: str, context: click.Context) -> None:
     for option in context.command.params:
         source = context.get_parameter_source(str(option.name))
         if source in (ParameterSource.COMMANDLINE, ParameterSource.DEFAULT_MAP):
-            raise click.UsageError(f"{option.opts[0]} has no effect before `{subcommand}`; put it behind it")
+            raise click.UsageError(f"{option.opts[0]} has no effect before `{subcommand}`; give it after that word")
 
 
 @command.command("explain")

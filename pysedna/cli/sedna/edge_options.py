@@ -35,7 +35,7 @@ _OPTIONS = (
     click.option(
         "--edge-pod",
         metavar="NAME",
-        help="Pod of this replica, in the namespace of the Lease. The leader's gets sedna.io/serves-edge=true.",
+        help="Pod of this replica, in the Lease's namespace. The leader labels its pod sedna.io/serves-edge=true.",
     ),
     click.option(
         "--edge-secret",
@@ -93,7 +93,7 @@ class EdgeOptions:
             choice = "--edge-client-ca, --edge-account, --edge-tokens or --edge-any-client"
             raise click.UsageError(f"--edge needs exactly one way to check who connects: {choice}")
         if bool(self.edge_certificate) != bool(self.edge_key):
-            raise click.UsageError("--edge-certificate and --edge-key need each other")
+            raise click.UsageError("--edge-certificate and --edge-key must be given together")
         if self.edge_certificate and self.edge_secret:
             raise click.UsageError("use either --edge-certificate or --edge-secret")
         if self.edge_client_ca and not self.edge_certificate:

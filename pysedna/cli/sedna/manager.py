@@ -75,7 +75,12 @@ def _accounts(context: click.Context, option: click.Parameter, values: tuple[str
     show_default="Sedna's",
     help="Image of the init container that downloads models and data for workers.",
 )
-@click.option("--hub-image", metavar="IMAGE", show_default="pysedna-hub", help="The same for hf:// URLs.")
+@click.option(
+    "--hub-image",
+    metavar="IMAGE",
+    show_default="pysedna-hub",
+    help="Image of the init container that downloads hf:// URLs.",
+)
 @host_paths_option
 @click.option(
     "--reserved-account",

@@ -94,7 +94,7 @@ class ChildSet:
         failed_before, self._has_failed = self._has_failed, True
         if self._has_final_call:
             raise ValueError(
-                "apply_children was called again after a call that names all children. Pass the lists to one call as "
+                "apply_children was called again after a call with prune=True. Pass the lists to one call as "
                 "stages, or add prune=False to all calls but the last"
             )
         self._has_final_call = prune

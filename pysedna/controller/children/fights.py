@@ -111,7 +111,7 @@ def describe(child: ChildId, write: Write) -> str:
         )
     return (
         f"{child} had to be {write.verb} {ROUNDS} times ({write.cause}), so its writes are slowed down. If another "
-        "controller is in charge of this, leave it out of the manifest, which removes the field until that one sets it"
+        "controller should set this field, leave it out of the manifest. It is then unset until that controller sets it"
     )
 
 

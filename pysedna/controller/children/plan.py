@@ -160,7 +160,7 @@ def after_rejection(
     if effect.outcome == "blocked":
         advice = f", because {effect.message}"
     elif _retention(desired, stored) is Retention.KEEP:
-        advice = ", because it is marked to be kept"
+        advice = ", because keep=True or an annotation says to keep it"
     elif desired.owns.replace:
         cause = "an immutable field has changed, so it is replaced"
         return deletion(stored, f"{cause}: {effect.message}" if effect.message else cause, effect.propagation)
@@ -219,7 +219,7 @@ def release(owner: Owner, stored: Object) -> Write | None:
     if not owner.is_referenced_by(stored):
         return None
     body = {"metadata": {"ownerReferences": other_references(owner, stored), **preconditions(stored)}}
-    return Write("patch", body, "released", "it is marked to outlive its owner")
+    return Write("patch", body, "released", "keep=True or an annotation says that it outlives its owner")
 
 
 def update_reference(owner: Owner, stored: Object) -> Write | None:

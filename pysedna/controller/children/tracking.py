@@ -208,7 +208,7 @@ def explain_foreign_child(child: Object, owner: Owner) -> str:
         also = "" if _written_for(child, child.annotations) == child.key else f" and without {WRITTEN_FOR}"
         return (
             f"{start}{other}: use another name, or hand it over with the annotation {OWNER}={owner.obj.key}{also}. "
-            "The manifest then replaces its content, other keys and fields are lost, and it is deleted with its owner"
+            "The object then gets the manifest's content, loses its other fields, and is deleted with the owner"
         )
     if (controller.kind, controller.name) == (owner.obj.kind, owner.obj.name):
         return f"{start} but to an earlier one of that name; the garbage collector is about to remove it"
@@ -230,17 +230,17 @@ def without_tracking(metadata: Mapping[str, Any]) -> Json:
     """Return a copy of `metadata` without the tracking labels and annotations."""
     result = dict(metadata)
     for part in ("labels", "annotations"):
-        if isinstance(values := metadata.get(part), Mapping) and any(map(_is_mark, values)):
-            result[part] = {name: value for name, value in values.items() if not _is_mark(name)}
+        if isinstance(values := metadata.get(part), Mapping) and any(map(_is_tracking, values)):
+            result[part] = {name: value for name, value in values.items() if not _is_tracking(name)}
     return result
 
 
 def is_tracked(obj: Object) -> bool:
     """Return whether `obj` has a tracking label or annotation that `without_tracking` would remove."""
-    return CONTROLLER in obj.labels or any(map(_is_mark, obj.annotations))
+    return CONTROLLER in obj.labels or any(map(_is_tracking, obj.annotations))
 
 
-def _is_mark(name: str) -> bool:
+def _is_tracking(name: str) -> bool:
     return name in _TRACKING or name.startswith((COMPLETED, SECRETS, REPLACING))
 
 

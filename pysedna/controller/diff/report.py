@@ -83,7 +83,7 @@ def with_later_reconcile(first: Preview, later: Preview) -> Preview:
     further = [change for change in later.changes if outline(change) not in known]
     if not further and not later.error:
         return first
-    error = f"the function changes the status, and its next reconcile differs: {later.error or 'it changes more'}"
+    error = f"the function changes the status, and its next reconcile differs: {later.error or 'it makes more changes'}"
     return replace(first, changes=(*first.changes, *further), error=error)
 
 

@@ -39,7 +39,7 @@ _RECONCILE_SECONDS = 60.0
 # When we stop waiting for a function that sends no requests, and therefore never notices its timeout.
 _HANG_SECONDS = _RECONCILE_SECONDS + 5
 _FURTHER_RECONCILES = 3  # the limit on repeated reconciles, because a status with a timestamp never stops changing
-_OPTED_OUT = "manages rejects it, so it is finalized and its children are pruned"
+_OPTED_OUT = "it has opted out (see manages=), so it is finalized and its children are pruned"
 _EVENTS = (("", "Event"), ("events.k8s.io", "Event"))
 
 
@@ -167,7 +167,9 @@ class Runner:
             return ""
         for children in trial.children:
             if children.has_failed_with(error):  # the preview shows this error next to the child that caused it
-                return "" if children.is_complete else "the function stopped at a refused child, before it named all"
+                return (
+                    "" if children.is_complete else "a child was rejected before the function had applied all children"
+                )
         return _describe(error)
 
     def _with_recording(

@@ -99,4 +99,4 @@ def _check_finished(children: ChildSet, *, owns_kinds: bool) -> None:
     # `Children.ready` is true in a dry run, but the function may have looked at the status of a child instead.
     unchanged = [each for each in outcomes if each.stored is not None and each.stored.resource_version != NEW_VERSION]
     waiting = f", and may be waiting for {unready[0]}" if (unready := first_unready(unchanged)) else ""
-    raise ControllerError(f"the function did not name all children{waiting}")
+    raise ControllerError(f"the function did not apply all children{waiting}")

@@ -80,7 +80,7 @@ def _run(title: str, checks: Mapping[str, Check], excluded: frozenset[str], verb
             detail = check()
         except Exception as error:  # noqa: BLE001 - any exception means that the check failed
             failed = True
-            lines.append(f"[-]{name} failed: {error or type(error).__name__}")
+            lines.append(f"[-]{name} failed: {str(error) or type(error).__name__}")
         else:
             lines.append(f"[+]{name} ok: {detail}" if detail else f"[+]{name} ok")
     lines += [

@@ -143,7 +143,7 @@ class Sharding:
             self._last_best = now
         elif now - self._last_best >= self._elector.config.lease_duration:
             raise ControllerError(
-                "giving up the lead to a replica that can do more; /readyz has said which caches fail"
+                "giving up the lead to a replica whose caches work; /readyz has named the caches that fail here"
             )
 
     def _activate(self) -> None:

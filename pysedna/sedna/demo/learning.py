@@ -107,7 +107,9 @@ def _hold_back_last_trainer(manifest: dict[str, Any]) -> None:
 def _run(program: Path, *arguments: str) -> str:
     done = subprocess.run([sys.executable, str(program), *arguments], capture_output=True, text=True, check=False)
     if done.returncode:
-        raise StepFailed(f"{program.name} failed: {done.stderr.strip().splitlines()[-1]}")
+        raise StepFailed(
+            f"{program.name} failed: {(done.stderr.strip().splitlines() or [f'exit code {done.returncode}'])[-1]}"
+        )
     return done.stdout
 
 

@@ -93,7 +93,7 @@ class DisconnectionWriter:
         try:
             resource.patch(obj.key, patch, subresource="status", timeout=TIMEOUT)
         except InformersError as error:
-            self._log(logging.WARNING, "cannot list the disconnected nodes of %s %s: %s", obj.kind, obj.key, error)
+            self._log(logging.WARNING, "cannot write status.disconnectedNodes of %s %s: %s", obj.kind, obj.key, error)
             if not is_permanent(error):
                 return
         self._listed[obj.uid] = nodes

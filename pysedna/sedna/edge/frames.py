@@ -108,7 +108,7 @@ def worker_report(body: bytes) -> Report:
     owner = {"ownerKind": kind, "namespace": message.get("namespace"), "ownerName": name}
     for key, value in owner.items():
         if not isinstance(value, str) or not value:
-            raise BadFrame(f"the report: expected a text as {key}, got {value!r:.80}")
+            raise BadFrame(f"the report: expected a string for {key}, got {value!r:.80}")
     output = {"models": message.get("results"), "ownerInfo": message.get("ownerInfo")}
     content = {"phase": message.get("kind"), "status": message.get("status"), "output": output}
     return Report(Key(str(kind).lower(), str(owner["namespace"]), str(name)), content, decoded_size(body))

@@ -99,7 +99,7 @@ class LocalController:
         if self._crash is not None:
             raise self._crash
         if self._stopping or not done:
-            raise TimeoutError(f"{self.node}: nothing like that within {timeout:g} s; it has {self.state.objects}")
+            raise TimeoutError(f"{self.node}: timed out after {timeout:g} s; the node has {self.state.objects}")
 
     def wait_for_objects(self, *keys: Key) -> None:
         """Block until the local controller has exactly the objects with these keys."""

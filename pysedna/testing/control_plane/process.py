@@ -87,7 +87,7 @@ class Server:
                 if ready():
                     return
             except (OSError, HTTPError) as error:  # connection refused, no certificate yet, unauthorized, ...
-                reason = f": {error or type(error).__name__}"
+                reason = f": {str(error) or type(error).__name__}"
             if not self.running:
                 raise ServerStartError(f"{self.name} exited with status {self.exit_status}", log=self.log_tail())
             if time.monotonic() >= deadline:

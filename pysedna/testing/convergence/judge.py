@@ -110,7 +110,7 @@ def _damage(run: ScenarioRun, reference: ScenarioRun, step: int, random: Collect
     for name in _deletions(mine) - usual:
         may_repeat = name in usual and name.startswith(("Pod/", "Job/"))  # a rollout may replace them twice
         if name in present and not may_repeat:
-            return f"{name} has been deleted, which the run without faults does not do. It is back, but not its data"
+            return f"{name} was deleted, unlike in the run without faults, and was created again without its data"
     if mine[-1].is_restored and run.scenario.external is not None:
         return None  # the generated values may be IDs in the outside system that depend on the UID, which has changed
     random = [(name, path) for name, path in random if name in present]

@@ -365,7 +365,7 @@ class _Simulation:
             f"{verb} {states.title(obj)}" for verb, obj, _ in moves if verb in ("create", "delete")
         )
         if self._moves > _MOVES:
-            raise Violation(f"nothing comes to rest: {self._place} again and again")
+            raise Violation(f"the cluster does not converge: {self._place} again and again")
         self._clock.advance(_MOVE_SECONDS)
         return True
 
@@ -439,7 +439,7 @@ class _Simulation:
                 counts[controller.name, key] += 1
                 stale[controller.name, key] += bool(self._process.connection.lag)
                 if counts[controller.name, key] > _RECONCILES_PER_KEY or counts.total() > _RECONCILES:
-                    raise Violation(f"the controller does not come to rest: {controller.name} keeps reconciling {key}")
+                    raise Violation(f"the controller does not converge: {controller.name} keeps reconciling {key}")
                 self._reconcile(controller, key)
             # Collect garbage only after the reconcile, so that a reconcile can see the children of a deleted owner.
             self._collect_garbage()
@@ -622,7 +622,7 @@ class _Simulation:
             waits = isinstance(error, NotFoundError) and self._step < len(self._scenario.steps)
             if not waits and not isinstance(error, (TemporaryError, TerminalError, *self._scenario.tolerated)):
                 text = f"{name} keeps failing for {key} with {describe_exception(error)}"
-                raise Violation(f"the controller does not come to rest: {text}") from error
+                raise Violation(f"the controller does not converge: {text}") from error
 
     def _check_orphans(self) -> None:
         lost = [each for each in self._orphans if not self._world.has(each)]
@@ -655,7 +655,7 @@ class _Simulation:
         if gone and not remaining:
             left += states.difference(self._run.external, state[:1])
         if left:
-            raise Violation("\n".join(["something is left after deletion:", *left]))
+            raise Violation("\n".join(["objects are left after the deletion:", *left]))
 
 
 def _describe(request: Request) -> str:

@@ -56,7 +56,7 @@ class Programs(ExitStack):
         count = 0
         while done := sum(self._step(*running) for running in self._running):
             count += done
-            assert count < MOST_RECONCILES, "the reconcilers do not come to rest"
+            assert count < MOST_RECONCILES, "the reconcilers do not converge"
         return count
 
     def _step(self, manager: Manager, controller: Controller, process: Callable[..., object]) -> bool:

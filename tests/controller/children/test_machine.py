@@ -1,7 +1,7 @@
 """Two operators on a cluster in which anything may happen in any order, without threads.
 
 The model notes for which App and by which program each object was last written. It never reads the marks. Each change
-on the server is judged when it happens, and the whole cluster when the operators have come to rest.
+on the server is judged when it happens, and the whole cluster when the operators have converged.
 """
 
 from __future__ import annotations
@@ -495,7 +495,7 @@ def test_children_that_were_orphaned_are_not_taken_back_from_a_stale_cache() -> 
         ("children.retention.is_deletable", lambda child, owner: True, "was deleted"),
         ("children.retention.DATA", (), "was deleted"),
         ("children.fields._inheritable", lambda fields: {}, "token"),
-        ("children.tracking._is_mark", lambda name: False, "marks in its pod template"),
+        ("children.tracking._is_tracking", lambda name: False, "marks in its pod template"),
         ("manager.manager.default_name", lambda kind, manager: "shop", "was deleted|finalizer|no rest"),
         ("reconciler.status_writer.rebase", lambda base, ours, theirs: ours, "status of another writer"),
         ("reconciler.status_writer._CHECKED_WRITES", -1, "lost its status|is not done"),

@@ -51,7 +51,7 @@ def test_the_effect_of_a_replacement(old: Json, new: Json, outcome: str, reason:
 def test_a_child_that_is_marked_to_be_kept_is_not_replaced() -> None:
     app, metadata = App(FakeClient(definition())), {"name": "a", "annotations": {"pysedna.io/keep": "true"}}
     app.apply([child(MAP, metadata=metadata, immutable=True, data={"a": "1"})], replace=True)
-    with pytest.raises(TemporaryError, match="because it is marked to be kept"):
+    with pytest.raises(TemporaryError, match="because keep=True or an annotation says to keep it"):
         app.apply([child(MAP, metadata=metadata, immutable=True, data={"a": "2"})], replace=True)
 
 

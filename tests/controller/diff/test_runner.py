@@ -99,7 +99,7 @@ def test_a_function_that_stops_at_an_unready_child_is_not_previewed(site: Site) 
     def function(context: Context) -> None:
         context.apply_children([child(DEPLOYMENT, "web", spec=workload("web", "web:1"))], prune=False)
 
-    assert "did not name all children" in site.preview(function).error
+    assert "did not apply all children" in site.preview(function).error
     site.run(function)
     assert "may be waiting for Deployment" in site.preview(function).error
 

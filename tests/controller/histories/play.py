@@ -99,7 +99,7 @@ class History:
             self._network.hold_watches(replica.proxy)
 
     def _settle(self, findings: Callable[[], list[str]] = list) -> bool:
-        """Wait until there are no findings and the operator has come to rest. Report them if that does not happen."""
+        """Wait until there are no findings and the operator has converged. Report them if that does not happen."""
         correction = 2 ** max(self._user.ready_overwrites.values(), default=0)  # Ready is corrected after 1, 2, 4 ... s
         deadline, pause = time.monotonic() + self._patience + correction, 0.3
         while time.monotonic() < deadline:

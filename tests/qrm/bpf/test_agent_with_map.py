@@ -33,7 +33,7 @@ def test_the_priority_of_a_pod_is_in_the_pinned_map(bpffs: str, cgroup: Callable
     try:
         while node.agent.status().problems["map"]:  # pytest's time limit ends this
             time.sleep(0.05)
-        assert node.checks()["map"]().startswith("this process does not make the kernel follow it")
+        assert node.checks()["map"]().startswith("this process does not make the kernel use the map")
         with HashMap.open_pinned(path) as priorities:
             assert dict(priorities.items()) == {os.stat(folder).st_ino: 150}
             node.agent.remove("u-1")

@@ -48,8 +48,8 @@ def test_the_owner_of_a_worker_follows_from_its_report(sent: bytes, owner: Key) 
     [
         (b"{", "the report is not JSON"),
         (b"[]", "expected a JSON object, got list"),
-        (body(namespace=""), "expected a text as namespace, got ''"),
-        (body(ownerName=None), "expected a text as ownerName, got None"),
+        (body(namespace=""), "expected a string for namespace, got ''"),
+        (body(ownerName=None), "expected a string for ownerName, got None"),
     ],
 )
 def test_a_report_without_an_owner_is_refused(sent: bytes, complaint: str) -> None:

@@ -503,14 +503,14 @@ class Turn:
 
 
 def settle(cluster: Cluster, *managers: HandManager, kubelets: bool = True) -> None:
-    """Let everything happen that is due, until nothing is. Raises if the world does not come to rest."""
+    """Let everything happen that is due, until nothing is. Raises if the world does not converge."""
     for _ in range(100):
         moved = [cluster.collect(), cluster.run_deployments(), kubelets and cluster.run_kubelets()]
         for manager in managers:
             moved += [manager.pull_all(), manager.drain()]
         if not any(moved):
             return
-    raise AssertionError("the world does not come to rest")
+    raise AssertionError("the world does not converge")
 
 
 def pass_time(cluster: Cluster, manager: HandManager, seconds: float) -> None:

@@ -37,7 +37,7 @@ def command(container: JsonView, images: Mapping[str, Sequence[str]], known: Map
     start = container.get("command") or _command_of(image, images)
     if not start:
         raise CreateContainerError(
-            f"process nodes have no images, so {image or 'a container without an image'} cannot say what to run: "
+            f"process nodes have no images, so {image or 'a container without an image'} has no default command: "
             "give the container a command, or start the cluster with a command for the image (--image)"
         )
     return [expand(part, known) for part in (*start, *(container.get("args") or ()))]

@@ -103,5 +103,5 @@ def test_the_command_of_a_tag_precedes_that_of_all_tags() -> None:
 
 
 def test_a_container_without_a_command_is_refused() -> None:
-    with pytest.raises(CreateContainerError, match="process nodes have no images, so nginx cannot say what to run"):
+    with pytest.raises(CreateContainerError, match="process nodes have no images, so nginx has no default command"):
         command({"image": "nginx"}, {}, {})

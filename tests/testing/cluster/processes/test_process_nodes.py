@@ -118,7 +118,7 @@ def test_a_container_without_a_command_says_why_it_does_not_run(pods: Pods) -> N
     status = pods.wait("p", lambda status: "CreateContainerConfigError" in str(status.get("containerStatuses")))
     waiting = status["containerStatuses"][0]["state"]["waiting"]
     assert waiting["reason"] == "CreateContainerConfigError"
-    assert "nginx cannot say what to run: give the container a command" in waiting["message"]
+    assert "nginx has no default command: give the container a command" in waiting["message"]
 
 
 @pytest.mark.skipif(shutil.which("kubectl") is None, reason="no kubectl on the PATH")
