@@ -175,7 +175,7 @@ def _limits_of_map(maps: MapInitializer) -> str:
 
 
 def _limits_of_scores(adjuster: ScoreAdjuster) -> str:
-    count = len(adjuster.refused)
+    count = len(adjuster.rejected)
     return f"{count} containers are not protected, because CAP_SYS_RESOURCE is missing" if count else ""
 
 

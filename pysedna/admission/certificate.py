@@ -67,7 +67,7 @@ class Certificate:
                 with contextlib.suppress(ssl.SSLWantReadError):
                     end.do_handshake()
         except ssl.SSLCertVerificationError as error:
-            raise OSError(f"the API server would refuse {self._files[0]}: {error.verify_message}") from error
+            raise OSError(f"the API server would reject {self._files[0]}: {error.verify_message}") from error
 
     def _read(self) -> tuple[bytes, ...]:
         return tuple(file.read_bytes() for file in self._files)

@@ -1,8 +1,8 @@
-"""Finds the mistakes in manifests, with their lines. No cluster is needed.
+"""Finds mistakes in manifests and reports their line numbers. No cluster is needed.
 
-Manifests are read as kubectl reads them (see `informers.yaml`). An object is checked by the rules of the
-API server, with the definitions of Sedna and its plug-ins installed, and then by those of its controller. Other custom
-resources are not checked.
+Manifests are read as kubectl reads them (see `informers.yaml`). Each object is first checked against the rules of an
+API server on which the CRDs of Sedna and its plug-ins are installed, and then against the rules of the object's
+controller. Other custom resources are not checked.
 """
 
 from __future__ import annotations
@@ -27,8 +27,9 @@ from pysedna.testing.apiserver.registry.rules import UNCHECKED
 from pysedna.testing.apiserver.store.naming import subdomain_problem
 
 FieldErrors = Iterator[tuple[str, str]]
-"""Paths of fields, and what is wrong with them."""
-# All but the first are limits of our API server: features and CEL libraries that a real one has.
+"""Pairs of a field path and a message that says what is wrong with the field."""
+# Errors that contain one of these texts are not reported. The first text only says that some rules were not checked.
+# The other texts mean that our in-memory API server lacks a feature or a CEL library that a real API server has.
 _NOT_MISTAKES = (UNCHECKED.message, "by the embedded cluster", "need a real API server", "undeclared reference")
 
 
@@ -41,9 +42,9 @@ class Mistake:
 
 
 class Validator:
-    """Checks manifests against the definitions in `crds`, and jobs also against the rules of their `job_kinds`.
+    """Checks manifests against the CRDs in `crds`. Jobs are also checked against the rules of their `job_kinds`.
 
-    `host_paths` are the paths of nodes that the manager allows.
+    `host_paths` says which paths on the nodes the manager allows jobs to use.
     """
 
     def __init__(
@@ -100,27 +101,27 @@ class Validator:
             yield from self._server_problems(obj)
 
     def _location_problems(self, spec: Json) -> FieldErrors:
-        """Yield what would keep every job from using a Model or a Dataset."""
+        """Yield the errors in the spec of a Model or Dataset that would prevent any job from using the object."""
         if isinstance(problem := storage([StorageLocation("spec.url", spec["url"])], self._host_paths), Problem):
             yield "spec.url", problem.message.removeprefix("spec.url: ")
         if (node := spec.get("nodeName")) and (rule := subdomain_problem(node)):
             yield "spec.nodeName", f'Invalid value: "{node}": {rule}'
 
     def _host_path_problems(self, job: Json) -> FieldErrors:
-        """Yield the paths of nodes in the spec of a job that the manager would reject."""
+        """Yield an error for each host path in the spec of a job that the manager would reject."""
         for field, value in _fields(job["spec"], "spec"):
             if (
                 field.endswith(".hostPath.path")
                 and isinstance(value, str)
                 and value != hot_update_directory(Object.from_dict(job))
             ):
-                refusal = self._host_paths.check(value)
+                rejection = self._host_paths.check(value)
             elif field.endswith((".outputDir", ".aggDataPath")) and isinstance(value, str):
-                refusal = self._host_paths.check_url(value)
+                rejection = self._host_paths.check_url(value)
             else:
                 continue
-            if refusal:
-                yield field, refusal
+            if rejection:
+                yield field, rejection
 
     def _job_problems(self, obj: Json, kind: JobKind[Any]) -> FieldErrors:
         found = list(self._server_problems(obj))
@@ -135,7 +136,7 @@ class Validator:
         return self._server_problems({**template, "apiVersion": "v1", "kind": "Pod", "metadata": metadata})
 
     def _server_problems(self, obj: Json) -> FieldErrors:
-        """What the API server says about an object."""
+        """Yield the errors that the API server returns for a dry-run creation of the object."""
         resource = self._server.resource(obj["apiVersion"], obj["kind"])
         metadata = obj.get("metadata") or {}
         try:
@@ -146,7 +147,8 @@ class Validator:
             return
         if namespaced:
             metadata = {"namespace": "default", **metadata}
-        for validation in ("Strict", "Ignore"):  # unknown fields hide all other mistakes
+        # With "Strict", an unknown field hides all other mistakes, so a second attempt ignores unknown fields.
+        for validation in ("Strict", "Ignore"):
             try:
                 resource.create({**obj, "metadata": metadata}, field_validation=validation, dry_run=True)
                 return
@@ -155,14 +157,14 @@ class Validator:
 
 
 def _objects(document: Any) -> list[tuple[yaml.FieldPath, Any]]:
-    """The objects of a document, with their paths. A `List`, which `kubectl get` prints, has several."""
+    """Return the objects in a document with their paths. A `List`, as `kubectl get` prints it, has several objects."""
     if isinstance(document, dict) and document.get("kind") == "List" and isinstance(document.get("items"), list):
         return [(("items", index), item) for index, item in enumerate(document["items"])]
     return [((), document)]
 
 
 def _split(path: str, value: Any) -> yaml.FieldPath:
-    """The keys and indexes of a path such as `spec.containers[0].image`, as far as they exist in `value`."""
+    """Split a path such as `spec.containers[0].image` into keys and indexes, as far as the path exists in `value`."""
     path = path.removeprefix(".")
     if isinstance(value, list) and (item := re.match(r"\[(\d+)\]", path)) and (index := int(item[1])) < len(value):
         return index, *_split(path[item.end() :], value[index])
@@ -173,7 +175,7 @@ def _split(path: str, value: Any) -> yaml.FieldPath:
 
 
 def _controller_problems(obj: Json, kind: JobKind[Any]) -> FieldErrors:
-    """What the controller would report as soon as the job exists."""
+    """Yield the problem that the controller would report as soon as the job is created."""
     job = read_job(Object.from_dict(obj), kind.spec)
     if isinstance(job, Problem):
         yield "spec", job.message
@@ -186,7 +188,10 @@ def _controller_problems(obj: Json, kind: JobKind[Any]) -> FieldErrors:
 
 
 def _templates(value: Any, path: str) -> Iterator[tuple[str, Json]]:
-    """The pod templates in a spec, with their paths. A plug-in may also have other fields that are named template."""
+    """Yield the pod templates in a spec, with their paths.
+
+    A field named `template` counts only if it has a `spec`, because a plug-in may use that name for something else.
+    """
     if isinstance(value, dict):
         for name, child in value.items():
             if name == "template" and isinstance(child, dict) and isinstance(child.get("spec"), dict):

@@ -1,4 +1,4 @@
-"""What a Sedna worker needs: its settings, reports to the local controller, and the counters of joint inference.
+"""Helpers for a Sedna worker: its settings, reports to the local controller, and the counters of joint inference.
 
 This file needs only the standard library of Python 3.8 or newer. Copy it into your image as `sedna_worker.py`, or
 import `pysedna.sedna.worker` where pysedna is installed. docs/sedna/workers.md says which worker gets which setting.
@@ -22,13 +22,13 @@ __all__ = ["InferenceCounters", "Reporter", "SettingError", "Settings", "setting
 
 T = TypeVar("T")
 _log = logging.getLogger(__name__)
-_MAX_PENDING = 100  # reports
-_REQUEST_TIMEOUT = 10.0  # seconds, like the next two
-_RESULT_TIMEOUT, _PROGRESS_TIMEOUT = 60.0, 5.0  # how long `close` waits
+_MAX_PENDING = 100  # the number of reports that may wait to be sent
+_REQUEST_TIMEOUT = 10.0  # seconds
+_RESULT_TIMEOUT, _PROGRESS_TIMEOUT = 60.0, 5.0  # the seconds that `close` waits, with and without an unsent result
 
 
 class SettingError(Exception):
-    """A variable is not set, or its value is malformed."""
+    """An environment variable is not set, or its value is malformed."""
 
 
 def _read(name: str, parse: Callable[[str], T], default: T | None = None) -> T:
@@ -54,7 +54,7 @@ def _parameters(text: str) -> dict[str, str]:
 
 
 class _Variable(Generic[T]):
-    """An attribute that reads the variable with its name in upper case."""
+    """A descriptor that reads the environment variable whose name is the attribute's name in upper case."""
 
     def __init__(self, parse: Callable[[str], T], default: T | None = None) -> None:
         self._parse, self._default = parse, default
@@ -63,13 +63,13 @@ class _Variable(Generic[T]):
         self._name = name.upper()
 
     def __get__(self, instance: object, owner: type) -> T:
-        if instance is None:  # help() looks at the class
+        if instance is None:  # accessed on the class, as help() does
             return self  # type: ignore[return-value]
         return _read(self._name, self._parse, self._default)
 
 
 class Settings:
-    """The variables that the manager gives to workers, in lower case. Use the instance `settings`.
+    """The environment variables that the manager sets for workers, as lower-case attributes. Use `settings`.
 
     Reading an attribute raises SettingError if its variable is malformed, or is not set and has no default.
     """
@@ -124,11 +124,12 @@ class Settings:
     userworker_url = _Variable(str)
 
     def get(self, name: str, default: T) -> T:
-        """Return a variable of your own.
+        """Return the value of an environment variable that you have defined yourself.
 
-        :param name: the variable, such as "EPOCHS".
-        :param default: the result if it is not set. Its type, which is str, int, float or bool, is that of the result.
-        :raises SettingError: if the value does not have that type.
+        :param name: the name of the variable, such as "EPOCHS".
+        :param default: returned if the variable is not set. The value of the variable is converted to the type of
+            `default`, which must be str, int, float or bool.
+        :raises SettingError: if the value cannot be converted to that type.
         """
         parse: Callable[[str], Any] = _boolean if isinstance(default, bool) else type(default)
         return _read(name, parse, default)
@@ -145,16 +146,17 @@ class _Report(NamedTuple):
 class Reporter:
     """Sends reports to the local controller in order, from its own thread. Thread-safe; create it after any fork.
 
-    Reporting never blocks or raises: problems are logged. A report is retried until it is accepted or refused.
-    Progress replaces the progress that still waits, and only the newest 100 reports are kept.
+    Reporting never blocks or raises: problems are logged. A report is retried until it is accepted or rejected.
+    A new report replaces any progress report that has not been sent yet. At most 100 reports wait to be sent; beyond
+    that, the oldest report is dropped.
 
     :param kind: the kind of the worker's job or service, such as "FederatedLearningJob".
-    :param interval: the seconds between two attempts, and between two reports of progress.
+    :param interval: the seconds between two attempts to send a report, and between two progress reports.
     """
 
     def __init__(self, kind: str, *, interval: float = 1.0) -> None:
         self._kind, self._interval = kind.lower(), interval
-        self._opener = build_opener(ProxyHandler({}))  # the local controller is never behind the node's proxy
+        self._opener = build_opener(ProxyHandler({}))  # never use a proxy to reach the local controller
         self._changed = threading.Condition()
         self._pending: list[_Report] = []  # a report stays here while it is being sent
         self._closing = self._closed = self._lost_result = False
@@ -165,15 +167,15 @@ class Reporter:
     def round(self, number: int, /, **metrics: float) -> None:
         """Report the progress of federated training.
 
-        :param number: the round, from 1.
-        :param metrics: appear in the status of the Model, and beside the round in that of the job.
+        :param number: the number of the round, starting at 1.
+        :param metrics: the metrics to show in the status of the Model, and next to the round in the status of the job.
         """
         self._add("train", "running", {"currentRound": number}, [{"metrics": metrics}] if metrics else [])
 
     def metrics(self, values: Mapping[str, object]) -> None:
         """Report the progress of inference.
 
-        :param values: replace `status.metrics` of the service.
+        :param values: the new content of the service's `status.metrics`.
         """
         self._add("inference", "running", values, [])
 
@@ -181,7 +183,8 @@ class Reporter:
         """Report the result of a stage of a learning job.
 
         :param stage: "train", "eval" or "deploy".
-        :param models: each has a `format`, a `url` as this container sees it, and after an evaluation `metrics`.
+        :param models: the resulting models. Each has the keys `format` and `url` (the location as this container sees
+            it). After an evaluation, each also has the key `metrics`.
         """
         self._add(stage, "completed", None, models)
 
@@ -193,11 +196,12 @@ class Reporter:
         self._add(stage, "failed", None, [])
 
     def close(self, timeout: float | None = None) -> bool:
-        """Wait for the remaining reports, and stop. Returns False if a result was lost.
+        """Wait until the remaining reports are sent, and stop the thread. Return False if a result was lost.
 
-        Runs when Python exits, but not after `os._exit` or a signal without a handler.
+        A result is a report made by `completed` or `failed`. This method is called automatically when Python exits,
+        but not after `os._exit` or a signal without a handler.
 
-        :param timeout: the seconds to wait. By default 60 if a result remains, else 5.
+        :param timeout: the seconds to wait. The default is 60 if a result has not been sent yet, and 5 otherwise.
         """
         atexit.unregister(self.close)
         with self._changed:
@@ -277,7 +281,7 @@ class Reporter:
             self._warn(f"dropped a {'result' if is_result else 'report of progress'}: {reason}")
 
     def _warn(self, problem: str) -> None:
-        """Log a problem once, however often it repeats."""
+        """Log a problem, unless it is the same as the previous problem."""
         if problem != self._last_problem:
             _log.warning("%s", problem)
         self._last_problem = problem
@@ -294,42 +298,42 @@ def _request(kind: str, stage: str, status: str, info: object, models: Sequence[
         "ownerInfo": info,
         "results": [{**model, "url": _on_node(str(model["url"]))} if "url" in model else model for model in models],
     }
-    # The local controller refuses a whole report that contains NaN or Infinity, so they become null.
+    # The local controller rejects a whole report that contains NaN or Infinity, so they become null.
     plain = json.loads(json.dumps(_plain(message)), parse_constant=lambda _: None)
     url = f"{settings.lc_server}/sedna/workers/{settings.worker_name}/info"
     return Request(url, json.dumps(plain).encode(), {"Content-Type": "application/json"})
 
 
 def _on_node(url: str) -> str:
-    """Return where the node has a file of this container."""
+    """Translate a path in this container to the path of the same file on the node."""
     prefix = settings.data_path_prefix
     return url[len(prefix) :] if url.startswith(f"{prefix}/") else url
 
 
 def _plain(value: Any) -> Any:
-    """Return a value as `json` knows it: without other mappings, and without arrays and tensors."""
+    """Convert a value to types that `json` can encode: mappings become dicts, and arrays and tensors become lists."""
     if isinstance(value, Mapping):
         return {_key(key): _plain(item) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
         return [_plain(item) for item in value]
     if value is None or isinstance(value, (str, int, float)):
         return value
-    if isinstance(value, numbers.Number) and hasattr(value, "__float__"):  # also NumPy's numbers, and a Decimal
+    if isinstance(value, numbers.Number) and hasattr(value, "__float__"):  # includes NumPy numbers and Decimal
         return int(value) if isinstance(value, numbers.Integral) else float(value)
-    for method in ("tolist", "numpy"):  # a tensor of TensorFlow has only the second
+    for method in ("tolist", "numpy"):  # a TensorFlow tensor has `numpy`, but no `tolist`
         if hasattr(value, method):
             return _plain(getattr(value, method)())
     raise TypeError(f"expected a value that JSON can represent, got {value!r:.80}")
 
 
 def _key(key: Any) -> object:
-    """Return a key that `json` accepts. Metrics are often keyed by the NumPy integers of classes."""
+    """Convert a key to a type that `json` accepts. Metrics are often keyed by class labels that are NumPy integers."""
     plain = key.tolist() if hasattr(key, "tolist") else key
     return plain if plain is None or isinstance(plain, (str, int, float)) else str(plain)
 
 
 def _counts(value: Any) -> list[int]:
-    """Return the counts in a number, or in an array such as the result of comparing a batch."""
+    """Convert a number or an array (such as the booleans from comparing a batch) to a flat list of counts."""
     plain = _plain(value)
     if isinstance(plain, list):
         return [count for item in plain for count in _counts(item)]
@@ -346,12 +350,12 @@ def _describe(error: Exception) -> str:
 
 
 class InferenceCounters:
-    """Counts what the edge worker of a JointInferenceService answers, in `status.metrics`. Thread-safe.
+    """Counts the inferences of a JointInferenceService's edge worker, and reports them in `status.metrics`.
 
-    `inferenceNumber`, `hardExampleNumber` and their quotient `uploadCloudRatio` are Sedna's metrics, and
-    `cloudUnreachableNumber` is added. All start at 0 when the worker starts.
+    Sedna defines the metrics `inferenceNumber`, `hardExampleNumber` and their ratio `uploadCloudRatio`. This class adds
+    `cloudUnreachableNumber`. All counters start at 0 when the worker starts. The class is thread-safe.
 
-    :param reporter: sends the counters. By default a new one.
+    :param reporter: the Reporter that sends the counters. By default, a new Reporter is created.
     """
 
     def __init__(self, reporter: Reporter | None = None) -> None:
@@ -362,11 +366,11 @@ class InferenceCounters:
     def count(self, examples: Any = None, *, hard: Any = 0, cloud_unreachable: Any = 0) -> None:
         """Add to the counters, and report them. Never raises: a call with an invalid value is logged and not counted.
 
-        Each value is a number or a boolean. It can also be an array, a tensor or a list of those, which is summed.
+        Each value is a number or a boolean. A value can also be an array, a tensor or a list, whose items are summed.
 
         :param examples: how many examples were answered. By default 1, or the number of items if `hard` is an array.
-        :param hard: how many of those were meant for the cloud.
-        :param cloud_unreachable: how many of the hard ones the edge answered, because the cloud did not.
+        :param hard: how many of the examples were hard examples, which the cloud worker should answer.
+        :param cloud_unreachable: how many hard examples the edge worker answered because the cloud worker did not.
         """
         try:
             examples = len(_counts(hard)) if examples is None else sum(_counts(examples))

@@ -200,9 +200,9 @@ class EvictionManager:
         try:
             self._client.resource(POD).create(eviction, subresource="eviction", timeout=_TIMEOUT_SECONDS)
         except (NotFoundError, ConflictError):  # the pod is gone, or was replaced by a pod with the same name
-            self._policy.refused(victim, now)
+            self._policy.rejected(victim, now)
         except ApiError as error:
-            if self._policy.refused(victim, now):
+            if self._policy.rejected(victim, now):
                 self._warn(victim, "EvictionBlocked", f"memory is low, but {victim} cannot be evicted: {error.message}")
             if not isinstance(error, TooManyRequestsError):  # 429 means that a PodDisruptionBudget blocks the eviction
                 raise

@@ -87,7 +87,7 @@ class EvictionPolicy:
         present = frozenset(info.pod.uid for info in pods)
         self._evictions.append(_Eviction(now, (victim.pod.namespace, victim.controller), present))
 
-    def refused(self, victim: PodInfo, now: float) -> bool:
+    def rejected(self, victim: PodInfo, now: float) -> bool:
         """Remember that the eviction of `victim` has failed, and return whether it is the pod's first such failure."""
         first = victim.pod.uid not in self._rejected_at
         self._rejected_at[victim.pod.uid] = now

@@ -50,7 +50,7 @@ class ScoreAdjuster:
     The adjuster must run in the host's PID namespace, and needs write access to the host's cgroups. It also needs
     CAP_SYS_RESOURCE if the container runtime has that capability, as on every real node. Without the capability, it can
     raise the values of the containers that should be killed first, but cannot lower the values of the other containers
-    to protect them (see `refused`).
+    to protect them (see `rejected`).
 
     :param root: where the hierarchy of the memory controller is mounted (`qrm.cgroups.hierarchies`)
     """
@@ -58,7 +58,7 @@ class ScoreAdjuster:
     def __init__(self, root: str) -> None:
         self.containers: tuple[Container, ...] = ()
         """The running containers. `judge` needs the value that this attribute had before `on_kills` was called."""
-        self.refused: set[str] = set()
+        self.rejected: set[str] = set()
         """The names of the containers whose value could not be lowered, because CAP_SYS_RESOURCE is missing."""
         self._finder = CgroupFinder(root)
         self._lock = threading.Lock()  # `on_kills` may be called while another method runs
@@ -161,7 +161,7 @@ class ScoreAdjuster:
         return found
 
     def _adopt(self, pods: Collection[Pod], found: tuple[Container, ...]) -> None:
-        refused, self.refused = self.refused, set()
+        rejected, self.rejected = self.rejected, set()
         before, self.containers = self.containers, found
         self._starting = {pod.uid: pod.priority for pod in pods if pod.starting}
         present = {container.cgroup for container in self.containers}
@@ -169,12 +169,12 @@ class ScoreAdjuster:
         # New containers are left out of `just_read`, so that their values are read again. The runtime may have set a
         # value since the first read, for example the value of the pause process.
         self._plan_and_apply(left, just_read=set(found).intersection(before))
-        if self.refused and not refused:
+        if self.rejected and not rejected:
             logger.warning(
                 "cannot protect %d containers, such as %s: the kernel refused to decrease their oom_score_adj; "
                 "give CAP_SYS_RESOURCE to this process",
-                len(self.refused),
-                min(self.refused),
+                len(self.rejected),
+                min(self.rejected),
             )
 
     def _plan(self, floor: int) -> None:
@@ -190,8 +190,8 @@ class ScoreAdjuster:
         finally:
             # The kernel did not let us lower some values, but the victims' values were planned on the assumption that
             # it would. Plan again without lowering any value below 0.
-            if self.refused and self._floor < 0:
-                self._floor, self.refused = 0, set()
+            if self.rejected and self._floor < 0:
+                self._floor, self.rejected = 0, set()
                 self._plan_and_apply(())
 
     def _ends_with(self, container: Container, killed: Collection[int]) -> bool:
@@ -260,14 +260,14 @@ class ScoreAdjuster:
                 if victim and not partly:
                     self._pinned.add(container)
                 if not victim and max(values.values()) > 0:
-                    self.refused.add(container.name)
+                    self.rejected.add(container.name)
                 return
-            self.refused.add(container.name)
+            self.rejected.add(container.name)
             # The kernel rejected the planned value. Restore the native values, so that values that were written for an
             # earlier priority do not remain.
             scores = score_adjs(scores if partly else processes(path))
         if not _rewrite(path, {}, natives, scores, pin=False, partly=partly):
-            self.refused.add(container.name)
+            self.rejected.add(container.name)
 
 
 def _rewrite(

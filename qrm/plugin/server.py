@@ -116,7 +116,9 @@ class PluginServer:
     def _record_result(self, rejection: str) -> None:
         with self._lock:
             if rejection:
-                self._registration.on_failure(time.monotonic(), f"the resource manager refused the plugin: {rejection}")
+                self._registration.on_failure(
+                    time.monotonic(), f"the resource manager rejected the plugin: {rejection}"
+                )
                 _log.warning("%s: %s", self.socket, self._registration.last_error)
             else:
                 self._registration.on_confirmation(time.monotonic())

@@ -144,7 +144,7 @@ def test_cgroup_v1_and_v2_hierarchies_are_found_in_the_mounts(mounts: str, expec
     assert hierarchies(f"proc /proc proc rw 0 0\n{mounts}") == expected
 
 
-def test_a_machine_without_cgroups_is_refused() -> None:
+def test_a_machine_without_cgroups_is_rejected() -> None:
     with pytest.raises(QrmError, match="controller 'memory' is mounted: mount the host's /sys/fs/cgroup"):
         hierarchies("proc /proc proc rw 0 0\n")
 

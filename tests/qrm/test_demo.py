@@ -63,10 +63,10 @@ def test_the_exit_code_reports_a_failed_demo(
 def test_a_user_without_privileges_gets_instructions(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def refuse(*_: object) -> None:
+    def reject(*_: object) -> None:
         raise PermissionError(13, "Permission denied")
 
-    monkeypatch.setattr(sandbox, "_create", refuse)
+    monkeypatch.setattr(sandbox, "_create", reject)
     assert run(Console()) == 1
     assert "cannot create a cgroup with a memory limit: Permission denied; run this as root" in capsys.readouterr().out
 

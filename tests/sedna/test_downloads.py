@@ -54,7 +54,7 @@ def hub() -> Iterator[FakeHub]:
         *("hf://org/..", "hf://org/model:a/../b", "hf://a--b/c", "hf://org/$(HF_TOKEN)", f"hf://me:{TOKEN}@org/model"),
     ],
 )
-def test_a_malformed_url_is_refused(url: str) -> None:
+def test_a_malformed_url_is_rejected(url: str) -> None:
     problem = storage([StorageLocation("MODEL_URL", url)])
     assert isinstance(problem, Problem)
     assert problem.reason == "InvalidURL"

@@ -123,7 +123,7 @@ def test_results_are_retried_in_order(peer: Peer, reporter: Reporter, code: int)
     assert [(each["kind"], each["status"]) for each in peer.accepted] == [("train", "completed"), ("eval", "failed")]
 
 
-def test_a_refused_result_does_not_hold_up_the_next(peer: Peer, reporter: Reporter) -> None:
+def test_a_rejected_result_does_not_hold_up_the_next(peer: Peer, reporter: Reporter) -> None:
     peer.codes = [400]
     reporter.completed("train")
     reporter.completed("eval")

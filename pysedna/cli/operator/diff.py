@@ -31,7 +31,7 @@ _COLORS = {
     "change": "yellow",
     "replace": "magenta",
     "delete": "red",
-    "refused": "red",
+    "rejected": "red",
     "held": "cyan",
 }
 _COUNTS = {  # the singular and plural wording of each count in the summary
@@ -40,7 +40,7 @@ _COUNTS = {  # the singular and plural wording of each count in the summary
     "stop_pods": ("stops pods", "stop pods"),
     "restart_pods": ("restarts pods", "restart pods"),
     "run_jobs": ("runs a Job", "run Jobs"),
-    "refused": ("is refused", "are refused"),
+    "rejected": ("is rejected", "are rejected"),
     "not_previewed": ("was not previewed", "were not previewed"),
     "paused": ("is paused", "are paused"),
 }

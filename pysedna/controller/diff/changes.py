@@ -35,11 +35,11 @@ class FieldChange:
 class Change:
     """What would happen to one object.
 
-    :param action: what would be done to the object. With "refused" and "held", the object stays unchanged
+    :param action: what would be done to the object. With "rejected" and "held", the object stays unchanged
     :param reason: why the object stays unchanged, or why the change has the listed `effects`
     """
 
-    action: Literal["create", "change", "replace", "delete", "refused", "held"]
+    action: Literal["create", "change", "replace", "delete", "rejected", "held"]
     kind: str
     namespace: str
     name: str
@@ -68,14 +68,14 @@ def change_of(
     return change if change.fields else None
 
 
-def refusal_of(child: ChildId, entry: RecordedObject | None, reason: str, redact: Redact) -> Change:
+def rejection_of(child: ChildId, entry: RecordedObject | None, reason: str, redact: Redact) -> Change:
     """Return the change for a write that was rejected. If the write was sent, `entry` holds its manifest."""
     found: Iterator[FieldChange] = iter(())
     if entry is not None and entry.before is not None and entry.after is not None:
         found = differences(_visible(child, entry.before, is_new=True), _visible(child, entry.after, is_new=True))
     # Skip the fields that the manifest lacks. It has no server defaults, so defaulted fields would look removed.
     fields = tuple(_hide(child, each, redact) for each in found if each.new is not None)
-    return Change("refused", child.kind, *child.key, fields=fields, reason=redact(reason))
+    return Change("rejected", child.kind, *child.key, fields=fields, reason=redact(reason))
 
 
 def differences(old: Any, new: Any, path: str = "") -> Iterator[FieldChange]:

@@ -47,12 +47,12 @@ class DryRun:
         """Return a backend that stores nothing."""
         return DryRunBackend(backend, self)
 
-    def refuse(self, what: str) -> NoReturn:
+    def reject(self, what: str) -> NoReturn:
         """Record that the function attempted a forbidden action, and raise PermissionError.
 
         :param what: the action, such as "run a command in a pod"
         """
-        self.recording.refusals.append(what)
+        self.recording.rejections.append(what)
         raise PermissionError(f"a dry run may not {what}")
 
 
@@ -88,7 +88,7 @@ class DryRunBackend:
         return self._backend.watch(self._admit(request), decoder, timeout=timeout, seconds=seconds)
 
     def exec(self, request: Request, command: Command, timeout: float | None) -> CommandResult:
-        self._dry_run.refuse(f"run a command in the pod {request.key}")
+        self._dry_run.reject(f"run a command in the pod {request.key}")
 
     def raw(
         self,
@@ -101,7 +101,7 @@ class DryRunBackend:
         timeout: float | None,
     ) -> bytes:
         if method != "GET" or not _CONNECTS.isdisjoint(re.split("[/?#]", unquote(path))):
-            self._dry_run.refuse(f"send the raw request {method} {path.partition('?')[0]}")
+            self._dry_run.reject(f"send the raw request {method} {path.partition('?')[0]}")
         response = self._backend.raw(method, path, query=query, body=body, headers=headers, timeout=timeout)
         if "/secrets" in path:
             self._dry_run.recording.secrets.add(SECRET, response)
@@ -124,7 +124,7 @@ class DryRunBackend:
     def _admit(self, request: Request) -> Request:
         """Return the request in a form that stores nothing. Raise PermissionError if there is no such form."""
         if request.subresource not in (_WRITABLE if request.is_write else _READABLE):
-            self._dry_run.refuse(f"{request.verb} {request.resource} of {request.key}")
+            self._dry_run.reject(f"{request.verb} {request.resource} of {request.key}")
         if request.method == "DELETE":  # the server ignores the query if a DELETE has its options in the body
             return replace(request, body=msgspec.json.encode(_body(request) | {"dryRun": ["All"]}))
         return replace(request, query={**request.query, "dryRun": "All"}) if request.is_write else request
@@ -163,7 +163,7 @@ class DryRunBackend:
             elif entry.after is None:
                 raise _not_found(request)
             elif entry.is_new:  # the object does not exist on the server, so a dry run cannot compute the result
-                self._dry_run.refuse(f"{request.verb} {_id(request)} after creating it")
+                self._dry_run.reject(f"{request.verb} {_id(request)} after creating it")
             elif request.verb == "delete" or request.subresource == "eviction":
                 self._send(request, timeout)
                 entry.after, entry.is_deleted, entry.propagation = None, True, body.get("propagationPolicy", "")

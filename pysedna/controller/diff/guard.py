@@ -56,7 +56,7 @@ def restrict_process(dry_run: DryRun, *, allow_side_effects: bool, kubeconfig: s
     """
     decoy = None
     if allow_side_effects:
-        decoy = Decoy(lambda: dry_run.recording.refusals.append("use the cluster from a subprocess"))
+        decoy = Decoy(lambda: dry_run.recording.rejections.append("use the cluster from a subprocess"))
         _add_to_subprocesses(decoy.environment, lambda process: dry_run.recording.subprocesses.append(process))
     wrap_new_clients(dry_run.wrap)
     sys.addaudithook(_Guard(dry_run, ApiServers(kubeconfig), decoy).audit)
@@ -76,32 +76,32 @@ class _Guard:
         elif event in _PROGRAMS and not _is_in_client():
             self._check_program(*(None if index is None else arguments[index] for index in _PROGRAMS[event]))
             if event.startswith("os.fork"):  # the guard still works in the child, but cannot report to this process
-                self._dry_run.recording.refusals.append("work in a forked process, which a preview cannot follow")
+                self._dry_run.recording.rejections.append("work in a forked process, which a preview cannot follow")
 
     def _check_address(self, host: object, port: object) -> None:
         if _is_in_client():
             self._servers.add(host, port)
         elif self._servers.has(host, port):
-            self._dry_run.refuse("connect to the cluster with a client other than pysedna's")
+            self._dry_run.reject("connect to the cluster with a client other than pysedna's")
 
     def _check_connection(self, address: object) -> None:
         if isinstance(address, tuple):
             self._check_address(*address[:2])
             address = f"{address[0]}:{address[1]}"
         if self._decoy is None and not _is_in_client():
-            self._dry_run.refuse(f"connect to {address} {WITHOUT_FLAG}")
+            self._dry_run.reject(f"connect to {address} {WITHOUT_FLAG}")
 
     def _check_program(self, command: Any, environment: Mapping[Any, Any] | None) -> None:
         # The arguments of a program are not shown, because they may contain a password.
         if self._decoy is None:
-            self._dry_run.refuse(f"start a subprocess {WITHOUT_FLAG}")
+            self._dry_run.reject(f"start a subprocess {WITHOUT_FLAG}")
         words = [*map(os.fsdecode, command if isinstance(command, list | tuple) else [command or ""])]
         if any(map(_CHOOSES_CLUSTER.search, words)) or self._servers.are_named_in(words):
-            self._dry_run.refuse("start a subprocess whose arguments choose a cluster")
+            self._dry_run.reject("start a subprocess whose arguments choose a cluster")
         if environment is None:
             _export(self._decoy.environment)  # export again, in case the operator has overwritten them in os.environ
         elif any(environment.get(name) != value for name, value in self._decoy.environment.items()):
-            self._dry_run.refuse("start a program with its own environment, other than through the module subprocess")
+            self._dry_run.reject("start a program with its own environment, other than through the module subprocess")
 
 
 def _add_to_subprocesses(variables: Mapping[str, str], on_start: Callable[[subprocess.Popen[Any]], None]) -> None:

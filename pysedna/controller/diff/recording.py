@@ -61,13 +61,13 @@ class Recording:
     """The results of the dry runs, in the order in which they were sent.
 
     :param rejected: for each object, the last write that the server rejected, with the request's body as `after`
-    :param refusals: descriptions of the actions that the function attempted and that we blocked
+    :param rejections: descriptions of the actions that the function attempted and that we blocked
     :param subprocesses: the subprocesses that the function has started
     """
 
     entries: dict[ChildId, RecordedObject] = field(default_factory=dict)
     rejected: dict[ChildId, RecordedObject] = field(default_factory=dict)
-    refusals: list[str] = field(default_factory=list)
+    rejections: list[str] = field(default_factory=list)
     subprocesses: list[Popen[Any]] = field(default_factory=list)
     secrets: SeenSecrets = field(default_factory=SeenSecrets)
 

@@ -19,7 +19,7 @@ _HARM = (
     Effect.STOP,
     Effect.RESTART,
     _NOT_PREVIEWED,
-    "refused",
+    "rejected",
     Effect.RUN_AGAIN,
     Effect.RUN,
     "delete",
@@ -58,7 +58,7 @@ class Summary:
     stop_pods: int
     run_jobs: int
     delete_data: int
-    refused: int
+    rejected: int
     not_previewed: int
     paused: int
     objects_losing_data: tuple[str, ...]
@@ -66,7 +66,7 @@ class Summary:
     @property
     def exit_code(self) -> int:
         """The exit code, as in ``kubectl diff``: 0 without changes, 1 with changes, 2 after an error."""
-        return 2 if self.refused or self.not_previewed else int(self.change > 0)
+        return 2 if self.rejected or self.not_previewed else int(self.change > 0)
 
 
 def with_later_reconcile(first: Preview, later: Preview) -> Preview:
@@ -101,7 +101,7 @@ def summarize(previews: Sequence[Preview]) -> Summary:
         stop_pods=count(Effect.STOP),
         run_jobs=count(Effect.RUN, Effect.RUN_AGAIN),
         delete_data=len(losing_data),
-        refused=count("refused"),
+        rejected=count("rejected"),
         not_previewed=sum(bool(each.error) for each in previews),
         paused=sum(each.paused for each in previews),
         objects_losing_data=tuple(f"{each.kind} {ObjectKey(each.namespace, each.name)}" for each in losing_data),

@@ -16,7 +16,7 @@ from pysedna.controller.children import tracking
 from pysedna.controller.children.child_set import ChildSet
 from pysedna.controller.children.pause import is_paused
 from pysedna.controller.children.tracking import ChildId
-from pysedna.controller.diff.changes import Change, Redact, change_of, refusal_of
+from pysedna.controller.diff.changes import Change, Redact, change_of, rejection_of
 from pysedna.controller.diff.dependents import read_dependents
 from pysedna.controller.diff.dry_run import DryRun
 from pysedna.controller.diff.effects import NO_DEPENDENTS, unknown_consequences
@@ -63,7 +63,7 @@ class _ClosedLifespans(dict[Any, Any]):
         self._dry_run = dry_run
 
     def __missing__(self, lifespan: object) -> NoReturn:
-        self._dry_run.refuse(f"use the lifespan {getattr(lifespan, '__name__', lifespan)} {WITHOUT_FLAG}")
+        self._dry_run.reject(f"use the lifespan {getattr(lifespan, '__name__', lifespan)} {WITHOUT_FLAG}")
 
 
 class Runner:
@@ -178,7 +178,7 @@ class Runner:
         """Return `preview` with the changes and blocked actions of `recording`. `owner` is the reconciled object."""
         # Switch to an empty recording, so that the reads below return the pods as they are stored.
         self._dry_run.recording = Recording(secrets=recording.secrets)
-        changes, error = [], f"it tried to {recording.refusals[0]}" if recording.refusals else preview.error
+        changes, error = [], f"it tried to {recording.rejections[0]}" if recording.rejections else preview.error
         for child, entry in [*recording.entries.items()]:
             if not _is_shown(child, entry):
                 continue
@@ -246,7 +246,7 @@ def _unwritten(children: ChildSet, recording: Recording, redact: Redact) -> Iter
     """Yield a change for each child that would stay as it is, although its desired state is different."""
     for child, outcome in children.outcomes.items():
         if outcome.error is not None:
-            yield refusal_of(child, recording.rejected.get(child), str(outcome.error), redact)
+            yield rejection_of(child, recording.rejected.get(child), str(outcome.error), redact)
         elif outcome.waiting:
             yield Change("held", child.kind, *child.key, reason=outcome.waiting)
     for child in children.paused() if children.is_complete else ():

@@ -82,7 +82,7 @@ class ReportedFields:
         """Stop writing these fields, and log a warning."""
         if fields := fields & self.names:
             self.names -= fields
-            message = "%s does not write %s, which the schema refuses: %s"
+            message = "%s does not write %s, which the schema rejects: %s"
             _log.warning(message, self._reconciler, " or ".join(fields), reason)
 
     def drop_pruned(self, desired: Json, written: Object) -> None:

@@ -6,7 +6,7 @@ Job controllers use `EdgeSink` to declare which objects each local controller sh
 from __future__ import annotations
 
 from pysedna.sedna.edge.claims import EdgeSink
-from pysedna.sedna.edge.errors import BadFrame, EdgeError, InsecureConnection, ListenError, Refused
+from pysedna.sedna.edge.errors import BadFrame, EdgeError, InsecureConnection, ListenError, Rejected
 from pysedna.sedna.edge.locations import HostPaths
 from pysedna.sedna.edge.objects import EdgeObject, Key, Memory
 
@@ -20,5 +20,5 @@ __all__ = [
     "Key",
     "ListenError",
     "Memory",
-    "Refused",
+    "Rejected",
 ]

@@ -6,7 +6,7 @@ EdgeError
 ├── ListenError         the server cannot listen on its address
 ├── BadFrame            a peer sent something that is not a frame of the protocol
 ├── BadReport           a report is malformed, or contains a path or URL that its job does not allow
-├── Refused             a client failed to authenticate as the node whose name it sent
+├── Rejected             a client failed to authenticate as the node whose name it sent
 ├── CannotCheck         the authentication of a client could not be completed
 └── RateLimited         a client exceeded a rate limit and has to connect again later
 """
@@ -43,7 +43,7 @@ class BadReport(EdgeError):
     """A report is malformed, or contains a path or URL that its job does not allow."""
 
 
-class Refused(EdgeError):
+class Rejected(EdgeError):
     """A client failed to authenticate as the node whose name it sent."""
 
 

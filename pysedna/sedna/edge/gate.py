@@ -14,7 +14,7 @@ import time
 
 from cachetools import LRUCache
 
-from pysedna.sedna.edge.errors import RateLimited, Refused
+from pysedna.sedna.edge.errors import RateLimited, Rejected
 from pysedna.sedna.edge.identity import REVIEW_CACHE, Credentials, Identity, ServiceAccountTokens
 from pysedna.sedna.edge.rates import Rate
 
@@ -25,7 +25,7 @@ class Gate:
     """Authenticates clients. The methods must be called on the server's event loop.
 
     `admit` and `recheck` return the `time.monotonic()` at which the client's credentials were known to be valid. They
-    raise Refused if the credentials are rejected. If the check cannot be completed, they raise CannotCheck or an error
+    raise Rejected if the credentials are rejected. If the check cannot be completed, they raise CannotCheck or an error
     of the Kubernetes client.
     """
 
@@ -48,7 +48,7 @@ class Gate:
             if is_known:
                 self._connects.spend(node, now)
             elif self._failures_by_address.delay(address, now) or self._failures.delay(None, now):
-                raise RateLimited("too many tokens were refused")
+                raise RateLimited("too many tokens were rejected")
             try:
                 checked = await self._check(credentials)
             except BaseException:  # includes cancellation when the client hangs up, as the request was still made
@@ -70,7 +70,7 @@ class Gate:
         started = time.monotonic()
         try:
             await asyncio.to_thread(self._identity.check, credentials)
-        except Refused:
+        except Rejected:
             if self._passed.get(credentials.node) == _hash(credentials):
                 # Forget the revoked token, so that its holder cannot use up the node's connection rate limit.
                 del self._passed[credentials.node]

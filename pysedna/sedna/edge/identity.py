@@ -23,7 +23,7 @@ from typing import Any, Generic, Protocol, TypeVar
 
 from informers import Client
 from informers.redaction import redact
-from pysedna.sedna.edge.errors import CannotCheck, Refused
+from pysedna.sedna.edge.errors import CannotCheck, Rejected
 
 T = TypeVar("T")
 
@@ -51,12 +51,12 @@ class Credentials:
     def of(
         cls, header: str, certificate: Mapping[str, Any] | None, verifier: ssl.SSLContext | None = None
     ) -> Credentials:
-        """Parse the `Node-Name` header. Raises Refused if the node name or the token is malformed."""
+        """Parse the `Node-Name` header. Raises Rejected if the node name or the token is malformed."""
         node, _, token = header.strip().partition(" ")
         if not _NAME.fullmatch(node):
-            raise Refused(f"Node-Name: expected the name of a node, got {node[:253]!r}")
+            raise Rejected(f"Node-Name: expected the name of a node, got {node[:253]!r}")
         if not token.strip().isprintable():
-            raise Refused(f"{node}: the token has unprintable characters")
+            raise Rejected(f"{node}: the token has unprintable characters")
         return cls(node, token.strip(), certificate or None, verifier)
 
 
@@ -64,7 +64,7 @@ class Identity(Protocol):
     """A method of authenticating clients."""
 
     def check(self, credentials: Credentials) -> None:
-        """Raise Refused unless the credentials prove that the client is the node `credentials.node`.
+        """Raise Rejected unless the credentials prove that the client is the node `credentials.node`.
 
         This method may block, and is called from several threads. It raises CannotCheck or an error of the Kubernetes
         client if the check cannot be completed.
@@ -133,11 +133,11 @@ class ClientCertificates:
         certificate = credentials.certificate or {}
         subject = dict(pair for part in certificate.get("subject", ()) for pair in part)
         if subject.get("commonName") not in (credentials.node, f"system:node:{credentials.node}"):
-            raise Refused(f"{credentials.node}: the client's certificate is for {subject.get('commonName')!r}")
+            raise Rejected(f"{credentials.node}: the client's certificate is for {subject.get('commonName')!r}")
         if ssl.cert_time_to_seconds(certificate["notAfter"]) < time.time():
-            raise Refused(f"{credentials.node}: the client's certificate expired on {certificate['notAfter']}")
+            raise Rejected(f"{credentials.node}: the client's certificate expired on {certificate['notAfter']}")
         if credentials.verifier is not self._file.current():
-            raise Refused(f"{credentials.node}: the file of the authority has changed since the client connected")
+            raise Rejected(f"{credentials.node}: the file of the authority has changed since the client connected")
 
 
 @dataclass(frozen=True, slots=True)
@@ -150,7 +150,7 @@ class NodeTokens:
         """See `Identity.check`."""
         expected = self.tokens.get(credentials.node, "")
         if not expected or not hmac.compare_digest(expected.encode(), credentials.token.encode()):
-            raise Refused(f"{credentials.node}: missing or wrong token")
+            raise Rejected(f"{credentials.node}: missing or wrong token")
 
 
 class TokenFile:
@@ -189,7 +189,7 @@ class ServiceAccountTokens:
     def check(self, credentials: Credentials) -> None:
         """See `Identity.check`. Also raises the errors of the Kubernetes client if the TokenReview request fails."""
         if not credentials.token:
-            raise Refused(f"{credentials.node}: no token after the node's name")
+            raise Rejected(f"{credentials.node}: no token after the node's name")
         review = {
             "apiVersion": "authentication.k8s.io/v1",
             "kind": "TokenReview",
@@ -210,10 +210,10 @@ class ServiceAccountTokens:
             reason = redact(status.get("error") or "not authenticated", [credentials.token])
             if _NO_LOOKUP.search(reason):
                 raise CannotCheck(f"the API server cannot review tokens: {reason}")
-            raise Refused(f"{credentials.node}: invalid token: {reason}")
+            raise Rejected(f"{credentials.node}: invalid token: {reason}")
         user = status.get("user") or {}
         if user.get("username") != f"system:serviceaccount:{self.account}":
-            raise Refused(f"{credentials.node}: the token is for {user.get('username')!r}, not for {self.account}")
+            raise Rejected(f"{credentials.node}: the token is for {user.get('username')!r}, not for {self.account}")
         nodes = (user.get("extra") or {}).get(_NODE_OF_TOKEN)
         if nodes != [credentials.node]:
-            raise Refused(f"{credentials.node}: the token is for a pod on {nodes}")
+            raise Rejected(f"{credentials.node}: the token is for a pod on {nodes}")

@@ -44,7 +44,7 @@ def apply_report(obj: Mapping[str, Any], report: Report, related: RelatedObjects
         fields = _stage(status, screen(report.content, obj, lambda name: related.spec("Model", name).get("url")), now)
     except BadReport as error:
         stage, _ = state(status["conditions"])
-        message = f"refused a report from {f'node {report.node}' if report.node else 'a worker'}: {error}"
+        message = f"rejected a report from {f'node {report.node}' if report.node else 'a worker'}: {error}"
         return {"conditions": put(status["conditions"], stage, FAILED, now, reason="BadReport", message=message)}
     if fields and kind == "LifelongLearningJob" and (known := knowledge_base(_models(report.content))):
         fields["knowledgeBase"] = known

@@ -29,7 +29,7 @@ from aiohttp import WSCloseCode, WSMsgType, web
 
 from informers import InformersError
 from pysedna.sedna.edge.claims import Claims
-from pysedna.sedna.edge.errors import BadFrame, CannotCheck, ListenError, RateLimited, Refused, is_permanent
+from pysedna.sedna.edge.errors import BadFrame, CannotCheck, ListenError, RateLimited, Rejected, is_permanent
 from pysedna.sedna.edge.frames import MAX_FRAME, WORKER_REPORT_PATH, Report, decode, encode, worker_report
 from pysedna.sedna.edge.gate import Gate
 from pysedna.sedna.edge.identity import AnyClient, Credentials, Identity
@@ -161,9 +161,9 @@ class EdgeServer:
         try:
             credentials = Credentials.of(request.headers.get("Node-Name", ""), certificate, verifier)
             checked = await self._gate.admit(credentials, request.remote)
-        except (Refused, RateLimited) as error:
-            self._log(logging.WARNING, "refused a client from %s: %s", request.remote, error)
-            return web.Response(status=403 if isinstance(error, Refused) else 429, text=f"{error}\n")
+        except (Rejected, RateLimited) as error:
+            self._log(logging.WARNING, "rejected a client from %s: %s", request.remote, error)
+            return web.Response(status=403 if isinstance(error, Rejected) else 429, text=f"{error}\n")
         except (CannotCheck, InformersError) as error:
             self._log(logging.WARNING, "cannot check a client from %s: %s", request.remote, error)
             return web.Response(status=503, text="cannot check the client now\n")
@@ -328,7 +328,7 @@ class Connection:
             try:
                 self._claims.on_checked(self.node, await self._gate.recheck(self._credentials))
                 last, failures = time.monotonic(), 0
-            except Refused as error:
+            except Rejected as error:
                 self._log(logging.WARNING, "node %s is no longer accepted: %s", self.node, error)
                 return
             except (CannotCheck, InformersError) as error:

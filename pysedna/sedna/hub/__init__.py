@@ -2,7 +2,7 @@
 
 The program has these steps:
 
-1. `client` asks the hub which commit the revision names, and which files that commit has.
+1. `client` asks the hub which commit the revision points to, and which files that commit has.
 2. `files` chooses the files that the Model needs.
 3. `cache` downloads the bytes that the node does not have yet, and verifies every file against its hash.
 4. `program` gives the pod its own copy of the files. A running pod therefore never depends on the cache.

@@ -1,13 +1,16 @@
 """The files that a node keeps for the next pods of its workers. Several processes may use the cache at the same time.
 
-`blobs/DIGEST` has the bytes of one file, as far as they have arrived. Nothing records that a blob is complete or
-intact: each pod verifies the hash, so neither a power cut nor an administrator can make a damaged file look ready.
+`blobs/DIGEST` holds the bytes of one file that have been downloaded so far. Nothing records that a blob is complete or
+intact. Instead, each pod verifies the hash, so neither a power cut nor an administrator can make a damaged file look
+ready.
 
-`leases/WORKER-LISTING.STATE` says that a worker needs the blobs of a listing. A blob without a lease is deleted, which
-cannot harm a running pod, because each pod has its own copy. Unless its process still runs, a lease ends when:
+A *listing* is the list of files that a Model needs from one commit. The file `leases/WORKER-LISTING.STATE` is a
+*lease*, which says that a worker needs the blobs of a listing. A blob without a lease is deleted. That cannot harm a
+running pod, because each pod has its own copy. A lease never ends while the process that took it is running. Otherwise
+it ends when:
 
-- Its worker has completed another listing, or has begun another one while this one was still pending.
-- Its worker has not started a pod for 30 days. The cache cannot see that a job has been deleted.
+- The worker has finished downloading another listing, or has started another download while this one was unfinished.
+- The worker has not started a pod for 30 days. This limit is needed because the cache cannot see that a job is deleted.
 - Another download needs the space.
 """
 
@@ -32,13 +35,14 @@ _PENDING, _COMPLETE = ".pending", ".complete"
 
 
 class Cache:
-    """The cache in `directory`, as one worker uses it. `worker` is any text that all pods of that worker share.
+    """One worker's view of the cache in `directory`. `worker` is any string that identifies the worker across its pods.
 
     :raises OSError: the directory cannot be written.
     """
 
     def __init__(self, directory: Path, worker: str) -> None:
-        self.directory = directory / str(os.geteuid())  # one user could not continue the files of another
+        # Each user ID has its own subdirectory, because one user could not append to the files of another user.
+        self.directory = directory / str(os.geteuid())
         self._blobs, self._leases, self._worker = self.directory / "blobs", self.directory / "leases", digest(worker)
         self.directory.mkdir(0o700, parents=True, exist_ok=True)
         self._blobs.mkdir(exist_ok=True)
@@ -59,7 +63,10 @@ class Cache:
 
     @contextmanager
     def lease(self, listing: Listing) -> Iterator[None]:
-        """Keep the blobs of a listing. If the block succeeds, the listing replaces the worker's earlier one."""
+        """Protect the blobs of a listing from deletion.
+
+        If the `with` block succeeds, this lease replaces the worker's earlier lease.
+        """
         content = msgspec.json.encode(listing)
         pending = self._leases / f"{self._worker}-{digest(content.decode())}{_PENDING}"
         complete = pending.with_suffix(_COMPLETE)
@@ -70,7 +77,7 @@ class Cache:
         with ExitStack() as until_the_end:
             with _locked(self.lock_file):
                 held = until_the_end.enter_context(pending.open("wb", buffering=0))
-                fcntl.flock(held, fcntl.LOCK_SH)  # tells other processes that this one still runs
+                fcntl.flock(held, fcntl.LOCK_SH)  # the lock tells other processes that this process is still running
                 held.write(content)
                 if self._missing_bytes([pending]):
                     self._end_leases(lambda lease: self._is_own(lease, _PENDING))
@@ -90,8 +97,8 @@ class Cache:
     def provide(self, file: File, fetch: Callable[[File, BinaryIO], None]) -> Path:
         """Return the path of the verified blob of a file. Call it inside `lease`.
 
-        :param fetch: appends the bytes that the blob lacks.
-        :raises DownloadError: the hub has sent other bytes than those that the commit has.
+        :param fetch: a function that appends the missing bytes to the blob.
+        :raises DownloadError: the bytes that the hub has sent do not match the file's hash.
         """
         path = self._blobs / file.digest
         with _locked(path) as blob:
@@ -103,14 +110,18 @@ class Cache:
                     os.fsync(blob.fileno())
                     return path
                 blob.truncate(0)
-                if not had_bytes:  # otherwise the damage may be in the old bytes, and a second attempt repairs it
+                # If the download was resumed, the old bytes may have been damaged, so try once more from the start.
+                if not had_bytes:
                     raise DownloadError(Failure.INCOMPLETE, f"{file.path} does not have the hash {file.digest}")
 
     def _is_own(self, lease: Path, state: str) -> bool:
         return lease.name.startswith(self._worker) and lease.suffix == state
 
     def _end_leases(self, is_over: Callable[[Path], bool]) -> None:
-        """Delete these leases, the expired ones, and the blobs without a lease. The caller has locked the cache."""
+        """Delete the leases that are expired or selected by `is_over`, and then the blobs that have no lease.
+
+        The lease of a running process is never deleted. The caller must hold the lock of the cache.
+        """
         for lease in self._leases.iterdir():
             if (is_over(lease) or _is_expired(lease)) and not _is_held(lease):
                 lease.unlink()
@@ -123,7 +134,7 @@ class Cache:
         return sum(max(0, size - size_of(self._blobs / name)) for name, size in self._sizes(leases).items())
 
     def _sizes(self, leases: list[Path]) -> dict[str, int]:
-        """Return the full size of each blob that these leases need, by its name."""
+        """Return the full size of each blob that these leases need, keyed by the name of the blob."""
         listings = filter(None, map(read_listing, leases))
         return {file.digest: file.size for listing in listings for file in listing.files}
 

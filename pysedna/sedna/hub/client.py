@@ -1,7 +1,7 @@
 """The three requests that a download sends to a hub: the commit of a revision, its files, and the bytes of a file.
 
-Files are fetched with plain HTTP, which a hub also offers for the files that it stores in Xet. A request for a file
-starts after the last byte that has arrived, so a link that drops costs only time.
+Files are fetched with plain HTTP, which a hub also offers for the files that it keeps in its Xet storage. A request for
+a file resumes after the last byte that has arrived, so no data is lost when a connection drops.
 
 The requests are asynchronous for one reason: `asyncio.timeout` limits all steps of a request together, even if a server
 sends one byte at a time. See https://huggingface.co/docs/hub/api.
@@ -24,8 +24,8 @@ from msgspec import Meta
 from pysedna.sedna.hub.files import File
 from pysedna.sedna.hub.outcome import COMMIT, TOKEN, DownloadError, Failure
 
-LOOKUP_SECONDS, LOOKUP_ATTEMPTS = 45.0, 3  # for the commit and the list of its files
-STALL_SECONDS, STALL_BYTES = 120.0, 1 << 16  # a download fails if fewer bytes arrive in this time
+LOOKUP_SECONDS, LOOKUP_ATTEMPTS = 45.0, 3  # the limits for looking up a commit and the list of its files
+STALL_SECONDS, STALL_BYTES = 120.0, 1 << 16  # a download fails if fewer than STALL_BYTES arrive within STALL_SECONDS
 RETRY_SECONDS = 2.0
 _SILENCE = httpx2.Timeout(30.0, connect=10.0)  # seconds until a connection counts as lost
 _MAX_PAGE = 1 << 24  # bytes of JSON
@@ -33,7 +33,7 @@ _LOG_SECONDS = 5.0
 
 
 class UnreachableError(DownloadError):
-    """The hub has not answered, or something else has answered in its place."""
+    """The hub has not answered, or something else, such as a proxy, has answered in its place."""
 
     def __init__(self, detail: str) -> None:
         super().__init__(Failure.INCOMPLETE, f"the hub is unreachable: {detail}")
@@ -59,19 +59,19 @@ class Repository:
     """A model repository on the hub at `endpoint`. `token` may be empty. `log` gets the progress and the retries."""
 
     def __init__(self, endpoint: str, name: str, token: str, log: Callable[[str], None]) -> None:
-        if not re.fullmatch(r"[!-~]*", token):  # the error of the HTTP client would quote the token
+        if not re.fullmatch(r"[!-~]*", token):  # checked here, because the HTTP client's error would quote the token
             raise DownloadError(Failure.REJECTED, f"{TOKEN} contains spaces or other characters that no token has")
         self._endpoint, self._name, self._token, self._log = endpoint.rstrip("/"), name, token, log
 
     def look_up(self, revision: str) -> tuple[str, list[File]]:
-        """Return the commit that a revision names, and its files. Raises DownloadError or UnreachableError."""
+        """Return the commit that a revision points to, and its files. Raises DownloadError or UnreachableError."""
         try:
             return asyncio.run(asyncio.wait_for(self._look_up_patiently(revision), LOOKUP_SECONDS))
         except TimeoutError:
             raise UnreachableError(f"no complete answer within {LOOKUP_SECONDS:g} s") from None
 
     def fetch(self, commit: str, file: File, target: BinaryIO) -> None:
-        """Append the bytes of `file` that `target` lacks. Raises DownloadError, or OSError for the disk."""
+        """Append the bytes of `file` that `target` lacks. Raises DownloadError, or OSError if writing fails."""
         try:
             asyncio.run(self._fetch(f"{self._endpoint}/{self._name}/resolve/{commit}/{quote(file.path)}", file, target))
         except TimeoutError:
@@ -79,7 +79,7 @@ class Repository:
             raise DownloadError(Failure.INCOMPLETE, message) from None
 
     async def _look_up_patiently(self, revision: str) -> tuple[str, list[File]]:
-        """Try several times, because one lost connection must not give the pod an older revision."""
+        """Look up a revision with retries, so that one lost connection does not cause a fallback to an older commit."""
         for _ in range(LOOKUP_ATTEMPTS - 1):
             with suppress(UnreachableError):
                 return await self._look_up(revision)
@@ -97,7 +97,10 @@ class Repository:
         return commit, [_file(entry) for entry in entries if entry.type == "file"]
 
     async def _page(self, url: str, type: Any) -> tuple[Any, str]:
-        """Return a decoded answer, and the query for the next page. The token is never sent to the host of a link."""
+        """Return the decoded response, and the query string for the next page.
+
+        Only the query of the `next` link is used, so the token is never sent to another host that the link may name.
+        """
         async with self._get(url, {}) as response:
             body = bytearray()
             async for chunk in response.aiter_bytes():
@@ -106,8 +109,8 @@ class Repository:
                     raise UnreachableError(f"an answer has more than {_MAX_PAGE} bytes")
         try:
             return msgspec.json.decode(body, type=type), response.links.get("next", {}).get("url", "").partition("?")[2]
-        except msgspec.DecodeError as error:  # such as the login page of a network
-            raise UnreachableError(f"the answer is not that of a hub: {error}") from None
+        except msgspec.DecodeError as error:  # for example, a captive portal has sent its login page
+            raise UnreachableError(f"the answer does not come from a hub: {error}") from None
 
     async def _fetch(self, url: str, file: File, target: BinaryIO) -> None:
         async with asyncio.timeout(STALL_SECONDS) as deadline:
@@ -124,7 +127,7 @@ class Repository:
         async with self._get(url, headers) as response:
             position = _first_byte(response, file, target.tell())
             async for chunk in response.aiter_bytes():
-                # A server that ignores Range sends the bytes again that we have already.
+                # A server that ignores the Range header resends bytes that we already have. Skip those bytes.
                 target.write(chunk[max(0, target.tell() - position) : file.size - position])
                 target.flush()
                 position += len(chunk)
@@ -144,7 +147,7 @@ class Repository:
             ):
                 self._check(response)
                 yield response
-        except httpx2.InvalidURL:  # its message may quote a password
+        except httpx2.InvalidURL:  # do not report the exception's message, which may quote a password
             raise UnreachableError("HF_ENDPOINT is not a valid URL") from None
         except httpx2.HTTPError as error:
             raise UnreachableError(f"{type(error).__name__} {error}".strip()) from None
@@ -152,19 +155,20 @@ class Repository:
     def _check(self, response: httpx2.Response) -> None:
         code, detail = response.status_code, f"HTTP status {response.status_code}"
         is_of_hub = any(name.startswith("x-error-") for name in response.headers) or not _is_web_page(response)
-        if code >= 500 or code in (407, 408, 429) or (code >= 400 and not is_of_hub):  # such as a gateway's own page
+        # An HTML error page without the hub's headers comes from something else, such as a gateway.
+        if code >= 500 or code in (407, 408, 429) or (code >= 400 and not is_of_hub):
             raise UnreachableError(detail)
         # Without a token, the hub answers 401 both for a private model and for one that does not exist.
         if response.headers.get("X-Error-Code") == "GatedRepo" or (self._token and code in (401, 403)):
             raise DownloadError(Failure.REJECTED, f"the hub denies access to {self._name}: {detail}")
         if code in (401, 403, 404):
-            raise DownloadError(Failure.NOT_FOUND, f"the hub does not show {self._name} or this revision: {detail}")
+            raise DownloadError(Failure.NOT_FOUND, f"the hub has no public {self._name} with this revision: {detail}")
         if code not in (200, 206):
             raise DownloadError(Failure.INCOMPLETE, f"unexpected answer for {self._name}: {detail}")
 
 
 class _Progress:
-    """Postpones the deadline of a file while bytes keep arriving, and logs how many there are."""
+    """Extends the deadline for downloading a file while bytes keep arriving, and logs the progress."""
 
     def __init__(self, file: File, deadline: asyncio.Timeout, log: Callable[[str], None]) -> None:
         self._file, self._deadline, self._log = file, deadline, log
@@ -204,7 +208,11 @@ def _file(entry: _Entry) -> File:
 
 
 def _first_byte(response: httpx2.Response, file: File, present: int) -> int:
-    """Return where in the file the body of a response starts, if that body continues the bytes that are `present`."""
+    """Return the offset in the file at which the body of a response starts.
+
+    :param present: the number of bytes that have been downloaded already.
+    :raises UnreachableError: the body is not part of the file, or would leave a gap after the downloaded bytes.
+    """
     part = re.match(r"bytes (\d{1,20})-", response.headers.get("Content-Range", ""))
     if part and int(part[1]) <= present:
         return int(part[1])

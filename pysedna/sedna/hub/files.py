@@ -1,11 +1,12 @@
 """The files of a commit, and which of them a Model needs.
 
 A repository often has the same model several times: in several formats, and in several precisions of one format. A
-worker loads only one of these, and the others can be ten times as large.
+worker loads only one of these variants, and the unused variants can be ten times as large.
 
 - If the URL has patterns, the Model needs exactly the files that match them.
-- Otherwise it needs the weights in its format, and all files that are not weights, such as the tokenizer. Of weights
-  that exist in several precisions, it needs the file whose name has no precision. If there is none, we cannot choose.
+- Otherwise the Model needs the weights in its format, and all files that are not weights, such as the tokenizer. If the
+  weights exist in several precisions, we take the file whose name does not mention a precision. If every name mentions
+  a precision, we cannot choose, and the download fails.
 """
 
 from __future__ import annotations
@@ -23,7 +24,8 @@ from msgspec import Meta
 
 from pysedna.sedna.hub.outcome import COMMIT, DownloadError, Failure
 
-# The paths of weights in each format. The first match counts. Many `.bin` files are not weights, such as voices.
+# Patterns for the paths of weight files in each format. The first match counts. The patterns for `.bin` are narrow,
+# because many `.bin` files hold other data, such as the voices of a speech model.
 _FORMATS = {
     "coreml": r"\.mlmodel$|\.ml(package|modelc)/.*",
     "openvino": r"openvino_[^/]*\.(bin|xml)$",
@@ -37,9 +39,9 @@ _FORMATS = {
     "rust": r"\.ot$",
 }
 _SUFFIX = re.compile(r"\.(onnx\.data\w*|ml(package|modelc)/.*|\w+)$", re.IGNORECASE)
-_CHECKPOINT = re.compile(r"checkpoint-\d+/")  # a state that a training has saved on its way
+_CHECKPOINT = re.compile(r"checkpoint-\d+/")  # a folder with an intermediate state that was saved during training
 _SHARD = re.compile(r"-\d+-of-\d+")
-# Such as fp16, int8, quantized, O3, qint8_avx512, q4f16, Q4_K_M or UD-IQ2_XS, between two separators.
+# Matches a precision between separators in a path: fp16, int8, quantized, O3, qint8_avx512, q4f16, Q4_K_M, UD-IQ2_XS...
 _PRECISION = re.compile(
     r"(?:^|[/._-])(?:(?:bf|fp?)(?:8|16|32)|u?int[48]|bnb4|quantized|o[1-4]|qu?int8\w*|(?:ud-)?[it]?q\d\w*)(?=[/._-]|$)",
     re.IGNORECASE,
@@ -48,14 +50,15 @@ _CHUNK = 1 << 20  # bytes
 
 
 class File(msgspec.Struct, frozen=True):
-    """A file of a commit. `digest` is the SHA-256 of a file in Git LFS, and the id of the Git blob for any other."""
+    """A file of a commit. `digest` is the SHA-256 for a file in Git LFS, and the Git blob ID for any other file."""
 
-    path: Annotated[str, Meta(pattern=r"(?s)^(?!(.*/)?\.{0,2}(/|\Z))[^\x00]+\Z")]  # cannot leave its directory
+    # The pattern rejects paths that could escape from the download directory.
+    path: Annotated[str, Meta(pattern=r"(?s)^(?!(.*/)?\.{0,2}(/|\Z))[^\x00]+\Z")]
     size: Annotated[int, Meta(ge=0)]
     digest: Annotated[str, Meta(pattern=r"^([0-9a-f]{40}|[0-9a-f]{64})\Z")]
 
     def matches(self, content: BinaryIO) -> bool:
-        """Whether an open file has exactly the content of this file."""
+        """Return whether the open file `content` has the size and the digest of this file."""
         if content.seek(0, os.SEEK_END) != self.size:
             return False
         # Git hashes a header before the content. Some mirrors have no Git repository, and hash only the content.
@@ -73,7 +76,7 @@ class Listing(msgspec.Struct, frozen=True):
     """The files that a Model needs.
 
     :param source: a hash of the hub, the repository, and the patterns or the format.
-    :param revision: the revision in the URL. It named `commit` when the hub was asked.
+    :param revision: the revision in the URL. It pointed to `commit` when the hub was asked.
     """
 
     source: str
@@ -82,12 +85,12 @@ class Listing(msgspec.Struct, frozen=True):
     files: tuple[File, ...]
 
     def answers(self, source: str, revision: str) -> bool:
-        """Whether these files can stand in for a revision while the hub is unreachable."""
+        """Return whether this listing can be used for the given source and revision without asking the hub."""
         return self.source == source and revision in (self.revision, self.commit)
 
 
 def select(files: Sequence[File], patterns: Sequence[str], format: str) -> list[File]:
-    """Return the files that a Model needs. Without patterns and a format, these are all files.
+    """Return the files that a Model needs. If neither patterns nor a format are given, return all files.
 
     :raises DownloadError: the repository lacks the files, or has them in several precisions.
     """
@@ -104,7 +107,7 @@ def select(files: Sequence[File], patterns: Sequence[str], format: str) -> list[
 
 
 def _in_format(files: Sequence[File], format: str) -> list[File]:
-    """Return the weights in a format, or with that suffix, and all files that are not weights."""
+    """Return the weights in `format`, and all files that are not weights. An unknown format is taken as a suffix."""
     formats = {file: _format_of(file) for file in files}
     if format in _FORMATS:
         weights = [file for file in files if formats[file] == format]
@@ -113,13 +116,14 @@ def _in_format(files: Sequence[File], format: str) -> list[File]:
     if not weights:
         raise DownloadError(Failure.NO_FILES, f"no weights have the format {format}; the commit has {_names(files)}")
     if format == "safetensors":
-        # A part of a model with its own configuration may exist only for PyTorch. Loaders then read that file.
+        # A component of a model (a folder with its own config.json) may have only PyTorch weights. Loaders then fall
+        # back to its pytorch_model.bin, so include that file.
         folders = {dirname(file.path) for file in files if basename(file.path) == "config.json"}
         folders -= {dirname(file.path) for file in weights}
         weights += [
             file for file in files if basename(file.path) == "pytorch_model.bin" and dirname(file.path) in folders
         ]
-    # Some makers publish the weights a second time, as `consolidated`, for their own library.
+    # Some publishers add a second copy of the weights, named `consolidated*`, for their own library. Skip that copy.
     weights = [file for file in weights if not basename(file.path).startswith("consolidated")] or weights
     needed = _in_one_precision(weights)
     return [file for file in files if file in needed or not (formats[file] or file.path.lower().endswith(f".{format}"))]
@@ -134,8 +138,9 @@ def _matches(file: File, pattern: str) -> bool:
 
 
 def _in_one_precision(weights: Sequence[File]) -> set[File]:
-    """Return the weights without those that are another precision of the same part of the model."""
-    parts: dict[str, dict[str, list[File]]] = {}  # by their names without and with the precision
+    """Return the weights with only one precision for each part of the model."""
+    # The outer key is the name without the precision, and the inner key is the name with the precision.
+    parts: dict[str, dict[str, list[File]]] = {}
     for file in weights:
         name = _SHARD.sub("", _SUFFIX.sub("", file.path))
         parts.setdefault(_PRECISION.sub("", name).lstrip("/"), {}).setdefault(name, []).append(file)

@@ -1,4 +1,4 @@
-"""How a download ends, in the terms that the program and the manager share. Pure."""
+"""The exit codes and the termination message with which the download program reports its result to the manager."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import re
 from dataclasses import dataclass
 
 TOKEN = "HF_TOKEN"
-"""The variable with the token, and its key in the Secret of a Model."""
+"""The name of the environment variable with the token. The Secret of a Model stores the token under the same key."""
 COMMIT = "[0-9a-f]{40}"
 _OFFLINE = " (the hub is unreachable)"
 
@@ -36,7 +36,7 @@ class Report:
     """The termination message of a download that has succeeded.
 
     :param commit: the commit whose files the pod has.
-    :param is_offline: the hub was unreachable, so the revision may name a newer commit by now.
+    :param is_offline: the hub was unreachable, so the revision may point to a newer commit by now.
     """
 
     commit: str

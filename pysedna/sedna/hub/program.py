@@ -19,7 +19,7 @@ from pysedna.sedna.hub.outcome import TOKEN, DownloadError, Failure, Report
 from pysedna.sedna.hub.url import URL_SYNTAX, ModelUrl, parse
 
 _PUBLIC_HUB = "https://huggingface.co"
-_EVICTION_THRESHOLD = 0.1  # by default, a kubelet evicts pods when less than this part of its disk is available
+_EVICTION_THRESHOLD = 0.1  # by default, a kubelet evicts pods when less than this fraction of its disk is available
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -34,7 +34,8 @@ def main(arguments: Sequence[str]) -> int:
     given = parser.parse_args(arguments)
     if (url := parse(given.url)) is None:
         parser.error(f"expected {URL_SYNTAX}, got {redact_url(given.url)!r}")
-    for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"):  # these come from the worker, whose files may not exist here
+    # These variables are copied from the worker's container, so the paths in them may not exist in this container.
+    for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"):
         if not Path(os.environ.get(name, "")).exists():
             del os.environ[name]
     try:
@@ -106,10 +107,13 @@ def _install(listing: Listing, cache: Cache, directory: Path, fetch: Callable[[F
 
 
 def _lacking_bytes(listing: Listing, cache: Cache, copy: Path | None) -> int:
-    """Return how much free space is lacking for the download, and for the pod's `copy` if it is not linked.
+    """Return how many more bytes of free disk space the download needs.
 
-    A model that fills the disk would make the kubelet evict pods, perhaps the worker that still serves. A disk that is
-    below the default threshold already must belong to a kubelet with other settings, so all of its space counts.
+    A model that fills the disk would make the kubelet evict pods, perhaps including the worker that is still serving.
+    So we keep the kubelet's default eviction threshold free. If the free space is already below that threshold, the
+    kubelet must have other settings, and we may use all the free space.
+
+    :param copy: the directory into which the files are copied for the pod, or None if they are hard-linked.
     """
     writes = [(cache.directory, cache.expected_bytes())]
     if copy is not None:
@@ -132,7 +136,7 @@ def _open_cache(shared: Path, directory: Path, worker: str) -> Cache:
 
 
 def _can_link(file: Path, directory: Path) -> bool:
-    """Whether a hard link to `file` can be put beside `directory`. Linux allows none between two volumes."""
+    """Return whether a hard link to `file` can be created beside `directory`. Hard links cannot cross volumes."""
     probe = directory.with_name(f"{directory.name}.probe")
     probe.unlink(missing_ok=True)
     try:
@@ -144,7 +148,7 @@ def _can_link(file: Path, directory: Path) -> bool:
 
 
 def _record_of(directory: Path) -> Path:
-    """Return the file that lists what the directory has. It exists only while the directory is complete."""
+    """Return the path of the file that lists the directory's contents. It exists only if the directory is complete."""
     return directory.with_name(f"{directory.name}.json")
 
 

@@ -1,4 +1,4 @@
-"""The URL of a model on a hub. Pure."""
+"""Parses the `hf://` URL of a model on a hub."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ _URL = re.compile(
 class ModelUrl:
     """The parts of an `hf://` URL.
 
-    :param repository: such as "HuggingFaceTB/SmolLM2-135M-Instruct".
-    :param patterns: paths of files or folders in the repository, in which `*` matches any text. Empty if the URL has
-        none; the format of the Model then chooses the files.
+    :param repository: the name of the repository, such as "HuggingFaceTB/SmolLM2-135M-Instruct".
+    :param patterns: paths of files or folders in the repository, in which `*` matches any text. If the URL has no
+        patterns, the files are selected by the format of the Model.
     :param revision: a branch, a tag or a commit.
     """
 
@@ -34,7 +34,7 @@ class ModelUrl:
 
     @property
     def path(self) -> str:
-        """The single file or folder that the URL names; empty if it names none or several."""
+        """The single file or folder that the URL selects. Empty if the URL has no pattern, several, or a wildcard."""
         is_single = len(self.patterns) == 1 and "*" not in self.patterns[0]
         return self.patterns[0].rstrip("/") if is_single else ""
 
@@ -51,7 +51,7 @@ class ModelUrl:
 def parse(url: str) -> ModelUrl | None:
     """Return the parts of a URL that follows `URL_SYNTAX`, or None for any other text."""
     match = _URL.fullmatch(url)
-    if match is None or "--" in match["repository"]:  # the hub allows no such name
+    if match is None or "--" in match["repository"]:  # the hub does not allow "--" in a repository name
         return None
     patterns = tuple(match["patterns"].split(",")) if match["patterns"] else ()
     return ModelUrl(match["repository"], patterns, match["revision"] or "main")

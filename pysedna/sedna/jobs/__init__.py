@@ -1,9 +1,11 @@
-"""The Sedna controllers. Each kind of job is one module that lists its workers; all else is shared.
+"""The Sedna controllers. Each kind of job has one module that lists its workers. All other code is shared.
 
-`children` makes pods, Deployments and Services from the workers. `reconcile` passes those that are due to
-`apply_children` and reports the status. To add a kind to a manager, call `setup(manager, options=, sink=)` of its
-module; the entry points in the group `pysedna.controllers` name these functions. This package exports what a new kind
-needs.
+The subpackage `children` builds pods, Deployments and Services from the workers. The subpackage `reconcile` decides
+which children should exist now, passes them to `apply_children`, and reports the status.
+
+To add a kind to a manager, call `setup(manager, options=, sink=)` in the module of that kind. These `setup` functions
+are registered as entry points in the group `pysedna.controllers`. This package exports what you need to define a new
+kind.
 """
 
 from __future__ import annotations

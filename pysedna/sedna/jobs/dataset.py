@@ -1,4 +1,7 @@
-"""Dataset: the location of data. The message layer (`pysedna.sedna.edge`) lets its node count the samples."""
+"""Dataset: the location of data.
+
+The message layer (`pysedna.sedna.edge`) sends each Dataset to its node, whose local controller counts the samples.
+"""
 
 from __future__ import annotations
 
@@ -46,15 +49,20 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
 
 
 def _readiness(dataset: Object, stored: Mapping[str, Any], waited: float) -> Readiness:
-    """Judge a Dataset by its count. `waited`: the seconds for which its node has been connected and has known it.
+    """Return the readiness of a Dataset, based on the number of samples that its node has reported.
 
-    A local controller reports nothing about a file that is missing, unreadable or empty, so silence is the only sign.
+    A local controller reports nothing about a file that is missing, unreadable or empty. So if no count arrives within
+    `COUNT_SECONDS`, we conclude that the file has no samples.
+
+    :param waited: the seconds for which the node has been connected and has had the Dataset.
     """
     node, url = dataset["spec"]["nodeName"], dataset["spec"]["url"]
     location, samples = spec_hash([node, url]), stored.get("numberOfSamples")
     fields: dict[str, Any] = {"location": location}
     has_moved = stored.get("location", location) != location
-    if has_moved and samples == (dataset.get("status") or {}).get("numberOfSamples"):  # else it has just been reported
+    # After the node or the URL has changed, discard the old count. A stored count that differs from the count in the
+    # cached Dataset has only just been reported, so it is kept.
+    if has_moved and samples == (dataset.get("status") or {}).get("numberOfSamples"):
         samples = fields["numberOfSamples"] = None
     if samples:
         return Readiness(True, "Counted", f"node {node} has counted the samples", fields)

@@ -26,7 +26,7 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
 
 
 def workers(job: Job[FeatureExtractionServiceSpec], options: JobOptions) -> list[Worker]:
-    """The only worker."""
+    """Return the single worker of the service."""
     return [
         Worker(
             WORKER,

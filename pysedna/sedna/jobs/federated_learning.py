@@ -2,8 +2,8 @@
 
 Each worker is a pod. The training workers reach the aggregation worker through its Service.
 
-This module says which workers there are. The `reconcile` function that all kinds share, in `reconcile/controller.py`,
-passes them to `apply_children` and writes the status.
+This module only lists the workers. The `reconcile` function that all kinds share, in `reconcile/controller.py`, builds
+their pods, passes the pods to `apply_children` and writes the status.
 """
 
 from __future__ import annotations
@@ -22,11 +22,14 @@ TRAIN = "train"
 AGGREGATION_PORT = 7363
 COMPLETION_POLICY = "sedna.io/completion-policy"
 MUST_SUCCEED = {"AllWorkers": (AGGREGATION, TRAIN), "TrainingWorkers": (TRAIN,), "AggregationWorker": (AGGREGATION,)}
-"""By completion policy, the types of workers that must succeed. The others are stopped when the job is complete."""
+"""The types of workers that must succeed under each completion policy.
+
+Workers of the remaining types are stopped when the job is complete.
+"""
 
 
 def check(job: Job[FederatedLearningJobSpec]) -> Problem | None:
-    """What is wrong with a job, apart from what is checked for all kinds."""
+    """Return what is wrong with the job, or None. The checks that all kinds share are done elsewhere."""
     if not job.spec.training_workers:
         return Problem(problems.NO_TRAINING_WORKERS, "spec.trainingWorkers is empty: add at least one training worker")
     if (policy := _completion_policy(job)) not in MUST_SUCCEED:
@@ -38,7 +41,7 @@ def check(job: Job[FederatedLearningJobSpec]) -> Problem | None:
 
 
 def workers(job: Job[FederatedLearningJobSpec], options: JobOptions) -> list[Worker]:
-    """The aggregation worker, then the training workers."""
+    """Return the aggregation worker, followed by the training workers."""
     spec = job.spec
     inputs = _shared_inputs(spec)
     must_succeed = MUST_SUCCEED.get(_completion_policy(job), (AGGREGATION, TRAIN))
@@ -76,7 +79,7 @@ def workers(job: Job[FederatedLearningJobSpec], options: JobOptions) -> list[Wor
             },
             inputs=[*inputs, Input("TRAIN_DATASET_URL", dataset=worker.dataset.name)],
             index=index,
-            at_edge=True,  # the local controller of its node receives the job
+            at_edge=True,  # send the job to the local controller on this worker's node
             host_network=True,
             must_succeed=TRAIN in must_succeed,
         )
@@ -90,7 +93,7 @@ def _completion_policy(job: Job[FederatedLearningJobSpec]) -> str:
 
 
 def _shared_inputs(spec: FederatedLearningJobSpec) -> list[Input]:
-    """What every worker of the job reads or writes."""
+    """Return the inputs that every worker of the job reads or writes."""
     inputs = [Input("MODEL_URL", model=spec.aggregation_worker.model.name)]
     if spec.pretrained_model is not None:
         inputs.append(Input("PRETRAINED_MODEL_URL", model=spec.pretrained_model.name, download=True))
@@ -103,7 +106,8 @@ def _shared_inputs(spec: FederatedLearningJobSpec) -> list[Input]:
 FEDERATED_LEARNING = JobKind(
     name="FederatedLearningJob",
     spec=FederatedLearningJobSpec,
-    lifecycle=RunsToCompletion(ConditionTypes(TRAINING, COMPLETE)),  # the conditions for "runs" and "has succeeded"
+    # The condition Training means that the job is running, and Complete means that it has succeeded.
+    lifecycle=RunsToCompletion(ConditionTypes(TRAINING, COMPLETE)),
     workers=workers,
     check=check,
 )

@@ -1,6 +1,7 @@
 """IncrementalLearningJob: trains a model again when there are new samples, and deploys it if it is better.
 
-The inference worker always runs. The local controller on the node of the Dataset starts the other stages.
+The inference worker always runs. The local controller on the node of the Dataset decides when training, evaluation and
+deployment start.
 """
 
 from __future__ import annotations
@@ -34,12 +35,12 @@ HOT_UPDATE_MOUNT = "/model-hot-update"
 
 
 def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink | None = None) -> Controller:
-    """Add the controllers of IncrementalLearningJobs to a manager. `sink` receives what edge nodes need to know."""
+    """Add the controllers of IncrementalLearningJobs to a manager. `sink` receives the messages for edge nodes."""
     return add_learning_controllers(manager, INCREMENTAL_LEARNING, options=options, sink=sink)
 
 
 def workers(job: Job[IncrementalLearningJobSpec], options: JobOptions) -> list[Worker]:
-    """The workers for training, evaluation and inference."""
+    """Return the workers for training, evaluation and inference."""
     spec = job.spec
     for_training, for_eval = (stage_inputs(job, stage) for stage in (stages.TRAIN, stages.EVAL))
     base = next(iter(for_training.models), "")
@@ -96,7 +97,7 @@ def _inference(job: Job[IncrementalLearningJobSpec], options: JobOptions) -> Wor
 
 
 def _with_hot_updates(template: Mapping[str, Any], job: Object) -> dict[str, Any]:
-    """The template with the directory through which the local controller tells the worker of a new model."""
+    """Return the template with a mount of the directory in which the local controller announces a new model."""
     spec = template["spec"]
     volume = {"name": HOT_UPDATE_VOLUME, "hostPath": {"path": hot_update_directory(job), "type": "DirectoryOrCreate"}}
     mount = {"name": HOT_UPDATE_VOLUME, "mountPath": HOT_UPDATE_MOUNT}

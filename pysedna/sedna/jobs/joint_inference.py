@@ -2,8 +2,8 @@
 
 Each worker is a Deployment. The edge worker reaches the cloud worker through its Service.
 
-This module says which workers there are. The `reconcile` function that all kinds share, in `reconcile/controller.py`,
-passes them to `apply_children` and writes the status.
+This module only lists the workers. The `reconcile` function that all kinds share, in `reconcile/controller.py`, builds
+their Deployments, passes the Deployments to `apply_children` and writes the status.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ BIG_MODEL_PORT = 5000
 
 
 def workers(job: Job[JointInferenceServiceSpec], options: JobOptions) -> list[Worker]:
-    """The cloud worker and the edge worker."""
+    """Return the cloud worker and the edge worker."""
     cloud, edge = job.spec.cloud_worker, job.spec.edge_worker
     mining = edge.hard_example_mining
     parameters = [{"key": pair.key, "value": pair.value} for pair in mining.parameters or ()]
@@ -52,8 +52,8 @@ def workers(job: Job[JointInferenceServiceSpec], options: JobOptions) -> list[Wo
                 "LC_SERVER": options.local_controller_server,
             },
             inputs=[Input("MODEL_URL", model=edge.model.name, download=True)],
-            at_edge=True,  # the local controller of its node receives the job
-            # What else replaces the worker when it changes, besides its template and its inputs:
+            at_edge=True,  # send the job to the local controller on this worker's node
+            # The worker is replaced when these settings change, just as when its template or its inputs change.
             shape={"hardExampleMining": {"name": mining.name, "parameters": parameters}},
             autoscaling=edge.hpa,
         ),

@@ -1,6 +1,7 @@
-"""LifelongLearningJob: learns new tasks without forgetting those that it knows.
+"""LifelongLearningJob: learns new tasks without forgetting earlier tasks.
 
-The inference worker starts after the first round. What the job knows is in an index file in its output directory.
+The inference worker starts after the first round. The job keeps what it has learned in an index file in its output
+directory.
 """
 
 from __future__ import annotations
@@ -30,12 +31,12 @@ INDEX = "index.pkl"
 
 
 def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink | None = None) -> Controller:
-    """Add the controllers of LifelongLearningJobs to a manager. `sink` receives what edge nodes need to know."""
+    """Add the controllers of LifelongLearningJobs to a manager. `sink` receives the messages for edge nodes."""
     return add_learning_controllers(manager, LIFELONG_LEARNING, options=options, sink=sink)
 
 
 def workers(job: Job[LifelongLearningJobSpec], options: JobOptions) -> list[Worker]:
-    """The workers for training and evaluation, and the one for inference once there is a model."""
+    """Return the training and evaluation workers and, once a model has been deployed, the inference worker."""
     spec = job.spec
     for_training, for_eval = (stage_inputs(job, stage) for stage in (stages.TRAIN, stages.EVAL))
     knowledge = {"KB_SERVER": options.knowledge_base_server}
@@ -68,7 +69,8 @@ def workers(job: Job[LifelongLearningJobSpec], options: JobOptions) -> list[Work
     ]
     deployed = deployment_of(job)
     if deployed is not None:
-        # The index refers to other files of its store, so the worker keeps the whole store until the next deployment.
+        # The index file refers to other files in the output directory in which it was deployed. So the worker keeps
+        # using that directory and its Secret until the next deployment, even if the spec changes.
         store = deployed_store(job)
         directory, secret = store.output_dir.rstrip("/"), store.credential_name
         inputs = [
@@ -81,7 +83,7 @@ def workers(job: Job[LifelongLearningJobSpec], options: JobOptions) -> list[Work
 
 
 def _output(job: Job[LifelongLearningJobSpec], given: StageInputs) -> Input:
-    """The directory for results: the one of the round, or else the one of the job."""
+    """Return the input for the output directory of the round, or of the job if the round has no directory yet."""
     url = given.output or job.spec.output_dir.rstrip("/") + "/"
     return Input("OUTPUT_URL", url=url, secret=job.spec.credential_name)
 

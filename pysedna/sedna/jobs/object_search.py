@@ -1,6 +1,7 @@
 """ObjectSearchService: finds an object in the pictures of several cameras.
 
-Users ask the user worker. It hears from the tracking workers, which are those of an ObjectTrackingService.
+Users send their queries to the user worker, which receives results from the tracking workers. The tracking workers are
+the same as in an ObjectTrackingService.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
 
 
 def workers(job: Job[ObjectSearchServiceSpec], options: JobOptions) -> list[Worker]:
-    """The re-identification workers, the user worker, then the tracking workers."""
+    """Return the re-identification worker, the user worker and the tracking workers, in that order."""
     user = Worker(
         USER,
         job.spec.user_worker.template,

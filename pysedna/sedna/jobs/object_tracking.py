@@ -31,26 +31,26 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
 
 
 def check(job: Job[Any]) -> Problem | None:
-    """What is wrong with a service, apart from what is checked for all kinds."""
+    """Return what is wrong with the service, or None. The checks that all kinds share are done elsewhere."""
     if job.spec.tracking_workers:
         return None
     return Problem(problems.INVALID_SPEC, "spec.trackingWorkers is empty: add at least one tracking worker")
 
 
 def workers(job: Job[ObjectTrackingServiceSpec], options: JobOptions) -> list[Worker]:
-    """The re-identification workers, then the tracking workers."""
+    """Return the re-identification worker, followed by the tracking workers."""
     return [reid_worker(job.spec.reid_workers), *tracking_workers(job, job.spec.tracking_workers)]
 
 
 def reid_worker(spec: DeploymentWorker) -> Worker:
-    """The worker that compares objects."""
+    """Return the re-identification worker, which compares objects."""
     return Worker(REID, spec.template, environment={}, inputs=[], replicas=spec.replicas, port=REID_PORT)
 
 
 def tracking_workers(
     job: Job[Any], specs: Sequence[WorkerSpec], environment: Mapping[str, str] | None = None
 ) -> list[Worker]:
-    """One worker per camera. `environment` is added to what all of them get."""
+    """Return one tracking worker per camera. Each worker also gets the variables in `environment`."""
     return [
         Worker(
             TRACKING,

@@ -1,6 +1,6 @@
 """ReidJob: finds the same object again in the features that other services have extracted.
 
-Each pod is a worker. `completions`, `parallelism` and the other limits are those of a Kubernetes Job.
+Each pod is a worker. `completions`, `parallelism` and the other limits work as in a Kubernetes Job.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 from pysedna.sedna.jobs.reconcile.lifecycle import RunsToCompletion
 
 WORKER = "reid"
-PORT = 5000  # where the clients in Sedna's library look for it
+PORT = 5000  # the clients in Sedna's library expect the worker on this port
 
 
 def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink | None = None) -> Controller:
@@ -26,7 +26,7 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
 
 
 def workers(job: Job[ReidJobSpec], options: JobOptions) -> list[Worker]:
-    """As many workers as have to succeed."""
+    """Return one worker for each completion that the job requires."""
     return [
         Worker(
             WORKER,

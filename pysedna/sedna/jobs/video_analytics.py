@@ -1,6 +1,6 @@
 """VideoAnalyticsJob: detects objects in a video with a model.
 
-Each pod is a worker. `completions`, `parallelism` and the other limits are those of a Kubernetes Job.
+Each pod is a worker. `completions`, `parallelism` and the other limits work as in a Kubernetes Job.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ def setup(manager: Manager, *, options: JobOptions | None = None, sink: EdgeSink
 
 
 def workers(job: Job[VideoAnalyticsJobSpec], options: JobOptions) -> list[Worker]:
-    """As many workers as have to succeed."""
+    """Return one worker for each completion that the job requires."""
     return [
         Worker(
             WORKER,

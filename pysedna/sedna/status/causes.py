@@ -1,7 +1,7 @@
 """Finds out why a job does not run. Does no I/O.
 
 The causes are taken from the job's conditions and the status of its pods, which contain messages from the controller,
-the API server, the scheduler or the kubelet. The module `refusals` searches these messages for causes that can affect
+the API server, the scheduler or the kubelet. The module `rejections` searches these messages for causes that can affect
 several jobs.
 """
 
@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from informers.objects import unix_time
 from pysedna.sedna.jobs.reconcile.conditions import PAUSE
-from pysedna.sedna.status.refusals import shared_causes
+from pysedna.sedna.status.rejections import shared_causes
 from pysedna.sedna.status.snapshot import ENDED, TERMINATING, Condition, Finding, Job, Node, Worker
 
 FAILED_FOR = 24 * 3600.0  # seconds for which a failed job is reported as a problem

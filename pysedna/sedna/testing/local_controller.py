@@ -55,7 +55,7 @@ class LocalController:
     ) -> None:
         self.node = node
         self.state = LocalControllerState(samples)
-        self.refused: int | None = None
+        self.rejected: int | None = None
         """The HTTP status with which the manager rejected the last attempt to connect."""
         self._url, self._header, self._retry, self._period = url, f"{node} {token}".strip(), retry, period
         self._tls = tls if tls is not None else True
@@ -72,7 +72,7 @@ class LocalController:
 
     def __enter__(self) -> Self:
         self._thread.start()
-        self.wait(lambda: self._socket is not None or self.refused is not None)
+        self.wait(lambda: self._socket is not None or self.rejected is not None)
         return self
 
     def __exit__(self, *exception: object) -> None:
@@ -157,7 +157,7 @@ class LocalController:
             async with session.ws_connect(self._url, headers=headers, ssl=self._tls, max_msg_size=0) as connection:
                 await self._serve(connection)
         except WSServerHandshakeError as error:
-            self._notify(refused=error.status)
+            self._notify(rejected=error.status)
         except (ClientError, ConnectionError):
             pass
 
@@ -190,10 +190,10 @@ class LocalController:
             if self._socket is not None:
                 await self._socket.close()
 
-    def _notify(self, connection: ClientWebSocketResponse | None = None, *, refused: int | None = None) -> None:
+    def _notify(self, connection: ClientWebSocketResponse | None = None, *, rejected: int | None = None) -> None:
         """Wake the threads that wait for a change."""
         with self._changed:
-            self._socket, self.refused = connection, refused
+            self._socket, self.rejected = connection, rejected
             self._changed.notify_all()
 
     async def _send_reports(self, connection: ClientWebSocketResponse) -> None:

@@ -23,7 +23,7 @@ class Coverage:
     :param runs: the total number of runs, with and without faults.
     :param faults: the number of runs with faults, by the name of the fault.
     :param fields: the fields that were edited, such as "spec.replicas".
-    :param refused: for each field with a value that was rejected, the error message. For such a value, the only check
+    :param rejected: for each field with a value that was rejected, the error message. For such a value, the only check
         is that the controller recovers when the edit is reverted. If the example itself is rejected, its error is
         stored under the key "the example" instead.
     :param fields_left_out: the fields that were not edited, because no other value was found or the budget ran out.
@@ -33,7 +33,7 @@ class Coverage:
     runs: int = 0
     faults: Counter[str] = field(default_factory=Counter)
     fields: list[str] = field(default_factory=list)
-    refused: dict[str, str] = field(default_factory=dict)
+    rejected: dict[str, str] = field(default_factory=dict)
     fields_left_out: list[str] = field(default_factory=list)
     faults_left_out: int = 0
 
@@ -43,7 +43,7 @@ class Coverage:
             lines.append("faults: " + ", ".join(f"{name} {count}" for name, count in self.faults.most_common()))
         if self.fields:
             lines.append(f"edited: {_some(self.fields)}")
-        lines += [f"refused: {name}: {error}" for name, error in [*self.refused.items()][:_NAMED]]
+        lines += [f"rejected: {name}: {error}" for name, error in [*self.rejected.items()][:_NAMED]]
         if self.fields_left_out:
             lines.append(f"not edited: {_some(self.fields_left_out)}")
         if self.faults_left_out:

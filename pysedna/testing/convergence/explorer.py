@@ -96,7 +96,7 @@ class Explorer:
         # The server rejects an edit if, for example, the field is immutable.
         if run.has_failed_step and case.scenario.name.startswith("edit:"):
             error = run.violation and run.violation.__cause__
-            search.coverage.refused.setdefault(case.scenario.name.split(":")[1], str(error)[:_SHOWN])
+            search.coverage.rejected.setdefault(case.scenario.name.split(":")[1], str(error)[:_SHOWN])
             return None
         reference = search.accept(run)
         if case.scenario.name == "life":
@@ -196,7 +196,7 @@ class Explorer:
             if not has_invented_text and not is_reported and not isinstance(error, NotFoundError):
                 self._search.accept(self._search.play(replace(run.scenario, tolerated=())))
             if not has_invented_text and isinstance(error, InvalidError | BadRequestError):
-                self._warn(run, f"the server keeps refusing a write with {describe_exception(error)}")
+                self._warn(run, f"the server keeps rejecting a write with {describe_exception(error)}")
             self._note_rejection(field.name, describe_exception(error))
         return rejected
 
@@ -252,7 +252,7 @@ class Explorer:
         """Record that a value of a field was rejected. If the unedited example is rejected too, record that instead."""
         for error in self._run_of(self._example).step_records[1].errors[:1]:
             field, reason = "the example", describe_exception(error)
-        self._search.coverage.refused.setdefault(field, reason[:_SHOWN])
+        self._search.coverage.rejected.setdefault(field, reason[:_SHOWN])
 
     def _create_directly(self, obj: Json, field: str = "") -> Reference | None:
         """Return the run that only creates `obj`, or None if the API server rejects the object."""

@@ -16,7 +16,7 @@ _CONTEXT = 8  # the number of trace lines that a report shows around a fault, an
 # After these faults, a controller may legitimately have to replace objects.
 _DISTURBANCES = ("recreate", "delete-child", "edit-child")
 # These faults do not touch any pod, and do not hide a step from the controller.
-_SHORT_FAULTS = {"crash", "overtake", "refused", "lost-response", "conflict"}
+_SHORT_FAULTS = {"crash", "overtake", "rejected", "lost-response", "conflict"}
 
 
 class Problem(NamedTuple):

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 FAULTS = {
     "crash": "the controller crashes after write {}",
     "overtake": "write {} overtakes the others of its wave, and the controller crashes",
-    "refused": "the server refuses write {}",
+    "rejected": "the server rejects write {}",
     "lost-response": "write {} is applied, but its response is lost and its event is late",
     "late-write": "write {} times out and is delayed",
     "conflict": "another client changes the object just before write {}",

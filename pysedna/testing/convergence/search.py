@@ -18,7 +18,7 @@ from pysedna.testing.convergence.simulation import play
 _COMBINED_FAULTS = 4
 _DELETIONS = ("orphan", "foreground")
 # To save runs, these two faults are not repeated in every context (see `_context`). They begin in the same way as the
-# faults "refused" and "crash", which are already played in every context.
+# faults "rejected" and "crash", which are already played in every context.
 _LATE_WRITES = ("late-write", "old-leader")
 # If the controller uses `random`, the run without faults is repeated this often to find the values that vary. The
 # number is high enough to detect even a random choice between two values.

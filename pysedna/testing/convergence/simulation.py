@@ -515,7 +515,7 @@ class _Simulation:
         if connection.fatal is not None:
             raise connection.fatal
         number = self._announce(self._controller, f"call {name}")
-        if self._inject("refused", number):
+        if self._inject("rejected", number):
             raise ConnectionError(f"{name} is unavailable")
         with self._calling():
             yield
@@ -538,7 +538,7 @@ class _Simulation:
             return self._world.server.call(request, None)
         version, kind = self._store.version, request.info.kind
         number = self._announce(self._controller, _describe(request))
-        if self._inject("refused", number):
+        if self._inject("rejected", number):
             raise ServiceUnavailableError("the server is shutting down")
         # The old leader is treated as crashed, because its lease check would block any further requests.
         if self._inject("old-leader", number):

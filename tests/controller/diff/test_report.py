@@ -66,7 +66,7 @@ def test_changes_that_differ_only_in_the_names_of_their_objects_form_a_group() -
         (Preview("Shop", "", "a", paused=True), 0),
         (Preview("Shop", "", "a", changes=(Change("held", "Job", "", "a"),)), 0),
         (shop("a"), 1),
-        (Preview("Shop", "", "a", changes=(Change("refused", "Job", "", "a"),)), 2),
+        (Preview("Shop", "", "a", changes=(Change("rejected", "Job", "", "a"),)), 2),
         (Preview("Shop", "", "a", error="it failed"), 2),
     ],
 )

@@ -110,9 +110,9 @@ def test_a_function_that_returns_before_its_children_is_not_previewed_unless_it_
     assert outline(site.preview(lambda context: None)) == []
 
 
-def test_a_function_that_a_refused_child_interrupts_is_not_previewed(site: Site) -> None:
+def test_a_function_that_a_rejected_child_interrupts_is_not_previewed(site: Site) -> None:
     invalid = [child(DEPLOYMENT, "web", spec=workload("web", "web:1") | {"selector": {"matchLabels": {"a": "b"}}})]
-    assert "stopped at a refused" in site.preview(lambda context: context.apply_children(invalid, prune=False)).error
+    assert "stopped at a rejected" in site.preview(lambda context: context.apply_children(invalid, prune=False)).error
 
 
 def test_a_function_that_changes_its_own_object_is_not_previewed(site: Site) -> None:
@@ -308,13 +308,13 @@ def test_the_outcomes_for_a_stateful_set_are_told_apart(site: Site) -> None:
     claim = stored.to_dict()["spec"]["volumeClaimTemplates"][0]["spec"]
     with suppress(AlreadyExistsError):
         site.client.resource(CLAIM).create(child(CLAIM, "data-db-0", site.namespace, spec=claim))
-    assert outline(site.preview(database(size="1Mi"))) == ["refused StatefulSet db"]
+    assert outline(site.preview(database(size="1Mi"))) == ["rejected StatefulSet db"]
 
 
 @ONLY_REAL
 @pytest.mark.parametrize(
     ("can_grow", "expected"),
-    [(True, ["change PersistentVolumeClaim data-db-0"]), (False, ["refused StatefulSet db"])],
+    [(True, ["change PersistentVolumeClaim data-db-0"]), (False, ["rejected StatefulSet db"])],
 )
 def test_the_storage_class_decides_whether_a_claim_grows(site: Site, can_grow: bool, expected: list[str]) -> None:
     kind, claims = ("storage.k8s.io/v1", "StorageClass"), site.client.resource(CLAIM)

@@ -160,10 +160,10 @@ def test_no_map_cgroup_or_process_is_left_behind(number: signal.Signals) -> None
 def test_the_map_is_shown_on_a_machine_without_memory_limits(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def refuse(*_: object) -> None:
+    def reject(*_: object) -> None:
         raise FileNotFoundError(errno.ENOENT, "No such file or directory")
 
-    monkeypatch.setattr(sandbox, "_create", refuse)
+    monkeypatch.setattr(sandbox, "_create", reject)
     assert run(Console()) == 1
     assert re.search(r"the memory controller is not available.*map ID", capsys.readouterr().out, re.DOTALL)
 

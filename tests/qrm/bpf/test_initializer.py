@@ -232,7 +232,7 @@ def test_an_object_file_that_does_not_load_is_reported_and_the_map_still_works(
     assert priorities.status.evaluator.startswith(f"open {Path(__file__).resolve()}: ")
 
 
-def test_a_missing_object_file_is_refused_at_once(registry: InitRegistry, tmp_path: Path) -> None:
+def test_a_missing_object_file_is_rejected_at_once(registry: InitRegistry, tmp_path: Path) -> None:
     with pytest.raises(FileNotFoundError, match=r"policy\.bpf\.o"):
         registry.register("mine", tmp_path / "policy.bpf.o")
 

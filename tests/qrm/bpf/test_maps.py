@@ -29,7 +29,7 @@ def test_an_entry_can_be_written_read_and_deleted(fresh: HashMap) -> None:
     assert not fresh.items()
 
 
-def test_a_number_that_does_not_fit_is_refused(fresh: HashMap) -> None:
+def test_a_number_that_does_not_fit_is_rejected(fresh: HashMap) -> None:
     extremes = {0: (1 << 63) - 1, (1 << 64) - 1: -(1 << 63)}
     fresh.update_batch(extremes)
     assert dict(fresh.items()) == extremes
@@ -90,7 +90,7 @@ def test_an_existing_map_is_reused_whatever_its_size(bpffs: str) -> None:
         assert (second.id, second.max_entries, second.lookup(7)) == (first.id, 10, 70)
 
 
-def test_a_map_of_another_type_is_refused_and_left_alone(bpffs: str) -> None:
+def test_a_map_of_another_type_is_rejected_and_left_alone(bpffs: str) -> None:
     path = f"{bpffs}/priorities"
     pin_narrow_map(path)
     inode = os.stat(path).st_ino
@@ -170,7 +170,7 @@ def test_an_error_names_the_attempt_and_the_remedy(
     "wrong",
     [{"name": "has-dash"}, {"name": "x" * 16}, {"name": ""}, {"max_entries": 0}],
 )
-def test_invalid_arguments_are_refused_before_the_kernel_sees_them(wrong: dict[str, Any]) -> None:
+def test_invalid_arguments_are_rejected_before_the_kernel_sees_them(wrong: dict[str, Any]) -> None:
     with pytest.raises(ValueError, match="expected"):
         HashMap.create(**{"name": "test", **wrong})
 

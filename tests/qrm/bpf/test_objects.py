@@ -33,7 +33,7 @@ def patched(policy: Path, folder: Path, old: bytes, new: bytes) -> Path:
     return copy
 
 
-def test_a_refused_program_is_explained_by_the_verifier_and_nothing_is_printed(
+def test_a_rejected_program_is_explained_by_the_verifier_and_nothing_is_printed(
     policy: Path, tmp_path: Path, capfd: pytest.CaptureFixture[str]
 ) -> None:
     proprietary = patched(policy.with_name("harness.bpf.o"), tmp_path, b"GPL\0", b"EUL\0")
@@ -42,12 +42,12 @@ def test_a_refused_program_is_explained_by_the_verifier_and_nothing_is_printed(
     assert capfd.readouterr() == ("", "")
 
 
-def test_a_map_that_the_file_does_not_define_is_refused(policy: Path) -> None:
+def test_a_map_that_the_file_does_not_define_is_rejected(policy: Path) -> None:
     with HashMap.create(name="test", max_entries=1) as other, pytest.raises(BpfError, match="defines no map 'other'"):
         BpfObject(policy, maps={"other": other})
 
 
-def test_a_map_with_other_keys_than_the_file_defines_is_refused(policy: Path) -> None:
+def test_a_map_with_other_keys_than_the_file_defines_is_rejected(policy: Path) -> None:
     with HashMap.create(name="test", max_entries=1) as narrow:
         narrow.key_size = 4
         with pytest.raises(BpfError, match="expected keys of 4 and values of 8 bytes, found 8 and 8"):

@@ -92,12 +92,12 @@ def test_a_shortage_that_evictions_do_not_end_does_not_empty_the_node() -> None:
     assert policy.choose(pods, WINDOW_SECONDS) == pods[1]
 
 
-def test_after_a_refusal_no_other_pod_is_tried_even_of_the_same_priority() -> None:
+def test_after_a_rejection_no_other_pod_is_tried_even_of_the_same_priority() -> None:
     policy, pods = EvictionPolicy(), [WEB, CACHE, REPORT, info("twin", -80, 50)]
-    assert policy.refused(REPORT, 0)
+    assert policy.rejected(REPORT, 0)
     assert policy.choose(pods, RETRY_SECONDS - 1) == Hold("shop/report (priority -80) could not be evicted")
     assert policy.choose(pods, RETRY_SECONDS) == REPORT
-    assert not policy.refused(REPORT, RETRY_SECONDS)
+    assert not policy.rejected(REPORT, RETRY_SECONDS)
 
 
 OWNER = {"kind": "DaemonSet", "uid": "made-up", "controller": True}

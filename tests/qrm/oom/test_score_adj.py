@@ -331,7 +331,7 @@ def test_without_cap_sys_resource_containers_fall_back_to_their_native_value(
     for _ in range(2):
         adjuster.sync([low, high])
         assert node.values(low, high) == [1000, 700]
-        assert adjuster.refused == {"default/high"}
+        assert adjuster.rejected == {"default/high"}
     assert caplog.text.count("give CAP_SYS_RESOURCE to this process") == 1
     lower = node.pod("lower", -90)
     lowest[node.start(lower.containers["main"], 0)] = 0
@@ -341,7 +341,7 @@ def test_without_cap_sys_resource_containers_fall_back_to_their_native_value(
     assert node.values(lower, low, high) == [0, 300, 700]
 
 
-def test_the_kernel_refuses_a_value_below_the_lowest_one_without_the_capability(node: Node) -> None:
+def test_the_kernel_rejects_a_value_below_the_lowest_one_without_the_capability(node: Node) -> None:
     capabilities = Path("/proc/self/status").read_text().partition("\nCapEff:")[2].split()[0]
     if int(capabilities, 16) >> CAP_SYS_RESOURCE & 1:
         pytest.skip("this process has CAP_SYS_RESOURCE")
@@ -375,10 +375,10 @@ def test_processes_that_end_meanwhile_are_no_error(node: Node) -> None:
 
 
 def test_cgroups_that_are_not_writable_are_reported(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
-    def refuse(*_: object) -> None:
+    def reject(*_: object) -> None:
         raise OSError(30, "Read-only file system")
 
-    monkeypatch.setattr(os, "setxattr", refuse)
+    monkeypatch.setattr(os, "setxattr", reject)
     pods = [node.pod("low", -50, 0), node.pod("high", 150, 0)]
     with pytest.raises(QrmError, match=r"Read-only file system; mount the host's /sys/fs/cgroup writable"):
         ScoreAdjuster(node.root).sync(pods)
@@ -389,12 +389,12 @@ def test_a_process_that_cannot_be_changed_does_not_harm_the_others(node: Node, m
     low, middle, high = node.pod("low", -50, 0), node.pod("middle", 0, 300), node.pod("high", 150, 700)
     foreign, write = f"/proc/{processes(node.cgroup(low))[0]}/oom_score_adj", os.open
 
-    def refuse(path: str, flags: int) -> int:
+    def reject(path: str, flags: int) -> int:
         if path == foreign and flags == os.O_WRONLY:
             raise PermissionError(13, "Permission denied")
         return write(path, flags)
 
-    monkeypatch.setattr(os, "open", refuse)
+    monkeypatch.setattr(os, "open", reject)
     with pytest.raises(QrmError, match="cannot write: run as root, with CAP_DAC_OVERRIDE"):
         ScoreAdjuster(node.root).sync([low, middle, high])
     assert node.values(low, middle, high) == [0, 0, 0]
@@ -421,10 +421,10 @@ def test_a_container_that_cannot_be_restored_does_not_harm_the_others(
     adjuster = ScoreAdjuster(node.root)
     adjuster.sync([low, middle, high])
 
-    def refuse(*_: object) -> None:
+    def reject(*_: object) -> None:
         raise OSError(30, "Read-only file system")
 
-    monkeypatch.setattr(os, "removexattr", refuse)
+    monkeypatch.setattr(os, "removexattr", reject)
     with pytest.raises(QrmError, match="Read-only file system"):
         adjuster.close()
     assert node.values(low, middle, high) == [300, 500, 700]
@@ -494,7 +494,7 @@ def test_processes_of_a_protected_container_keep_their_differences_without_cap_s
     low, high = node.pod("low", -50, 0), node.pod("high", 150, 700, 900)
     adjuster = ScoreAdjuster(node.root)
     adjuster.sync([low, high])
-    assert (node.values(high), adjuster.refused) == ([0, 200], {"default/high"})
+    assert (node.values(high), adjuster.rejected) == ([0, 200], {"default/high"})
     adjuster.close()
     assert node.values(high) == [700, 900]
 

@@ -151,7 +151,7 @@ def test_containers_that_are_not_bound_have_no_preference(wanted: Request) -> No
         "pods that are not bound use the rest",
     ],
 )
-def test_an_allocation_without_enough_memory_is_refused(
+def test_an_allocation_without_enough_memory_is_rejected(
     there: list[tuple[Request, list[int]]], wanted: Request, hint: list[int]
 ) -> None:
     memory = node()

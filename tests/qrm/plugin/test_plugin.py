@@ -30,8 +30,8 @@ TOPOLOGY = tuple(NumaNode(id, socket=id // 2, capacity=9 * GIB, allocatable=8 * 
 class Manager:
     """Registers plugins whose socket it finds, and those that ask at its own socket."""
 
-    def __init__(self, folder: Path, *, refusal: str = "") -> None:
-        self.folder, self.refusal = folder, refusal
+    def __init__(self, folder: Path, *, rejection: str = "") -> None:
+        self.folder, self.rejection = folder, rejection
         self.asked = 0
         self._channels: list[grpc.Channel] = []
         self._server: grpc.Server | None = None
@@ -44,7 +44,7 @@ class Manager:
             registration = Client(channel, watcher.DESCRIPTOR.services_by_name["Registration"])
             info = registration.get_info(watcher.InfoRequest(), timeout=TIMEOUT)
             assert (info.type, info.name, list(info.supported_versions)) == ("ResourcePlugin", "memory", ["v1alpha1"])
-            status = watcher.RegistrationStatus(plugin_registered=not self.refusal, error=self.refusal)
+            status = watcher.RegistrationStatus(plugin_registered=not self.rejection, error=self.rejection)
             registration.notify_registration_status(status, timeout=TIMEOUT)
 
     def serve(self) -> None:
@@ -57,8 +57,8 @@ class Manager:
 
     def register(self, request: pb.RegisterRequest, context: grpc.ServicerContext) -> pb.Empty:
         self.asked += 1
-        if self.refusal:
-            raise ValueError(self.refusal)
+        if self.rejection:
+            raise ValueError(self.rejection)
         assert (request.version, request.resource_name) == ("v1alpha1", "memory")
         self._connect(self.folder / request.endpoint)
         return pb.Empty()
@@ -198,24 +198,24 @@ def test_the_socket_comes_back_if_a_manager_replaces_its_folder(
     eventually(scan, retry_on=(grpc.RpcError,))  # a socket exists before it listens
 
 
-def test_a_refused_plugin_reports_it_and_offers_its_socket_again(
+def test_a_rejected_plugin_reports_it_and_offers_its_socket_again(
     start: Callable[..., MemoryPlugin], managers: Callable[..., Manager], folder: Path
 ) -> None:
     plugin = start()
     before = folder.stat().st_mtime_ns
-    managers(refusal="no handler for this type").scan()
+    managers(rejection="no handler for this type").scan()
     assert not plugin.status().registered
     assert "no handler for this type" in plugin.status().last_error
     eventually(lambda: folder.stat().st_mtime_ns != before and (folder / SOCKET).exists())
 
 
-def test_a_plugin_that_a_manager_refuses_at_its_socket_asks_again(
+def test_a_plugin_that_a_manager_rejects_at_its_socket_asks_again(
     start: Callable[..., MemoryPlugin], managers: Callable[..., Manager]
 ) -> None:
-    plugin, manager = start(), managers(refusal="unsupported version")
+    plugin, manager = start(), managers(rejection="unsupported version")
     manager.serve()
     eventually(lambda: "unsupported version" in plugin.status().last_error)
-    manager.refusal = ""
+    manager.rejection = ""
     eventually(lambda: plugin.status().registered)
 
 

@@ -55,14 +55,14 @@ def test_failures_are_repeated_after_growing_delays_until_the_manager_agrees() -
         registration.next_step(0, OURS, manager)
         now, delay = 0.0, FIRST_DELAY
         for _ in range(10):
-            registration.on_failure(now, "refused")
-            assert (registration.registered_at, registration.last_error) == (None, "refused")
+            registration.on_failure(now, "rejected")
+            assert (registration.registered_at, registration.last_error) == (None, "rejected")
             assert registration.next_step(now + delay * 0.9, OURS, manager) is Step.WAIT
             now, delay = now + delay, min(delay * 2, LONGEST_DELAY)
             assert registration.next_step(now, OURS, manager) is retry
         registration.on_confirmation(now)
         assert registration.last_error == ""
-        registration.on_failure(now, "refused")
+        registration.on_failure(now, "rejected")
         assert registration.next_step(now + FIRST_DELAY, OURS, manager) is retry
 
 
@@ -76,6 +76,6 @@ def test_a_socket_that_cannot_be_created_is_tried_again_later() -> None:
 
 def test_a_manager_cannot_fill_the_log_with_its_reason() -> None:
     registration = before_listen()
-    registration.on_failure(0, "refused: " + "x" * 10**6)
-    assert registration.last_error.startswith("refused: x")
+    registration.on_failure(0, "rejected: " + "x" * 10**6)
+    assert registration.last_error.startswith("rejected: x")
     assert len(registration.last_error) < 1000

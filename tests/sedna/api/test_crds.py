@@ -64,7 +64,7 @@ def parsed(document: str) -> dict[str, Any]:
 
 
 def unknown_fields(part: Any, schema: Mapping[str, Any], path: str = "$") -> Iterator[str]:
-    """What the API server would prune, or refuse under strict validation."""
+    """What the API server would prune, or reject under strict validation."""
     if isinstance(part, dict):
         known = schema.get("properties", {})
         for name, value in part.items():
@@ -208,23 +208,23 @@ def federated_job() -> dict[str, Any]:
         (("status", "conditions"), [{"type": "Training", "status": "yes"}]),
     ],
 )
-def test_an_invalid_job_is_refused(path: tuple[str, ...], value: Any) -> None:
+def test_an_invalid_job_is_rejected(path: tuple[str, ...], value: Any) -> None:
     job = federated_job()
     validate(job, schema("FederatedLearningJob"))
     part: Any = job
     for step in path[:-1]:
         part = part[step]
     part[path[-1]] = value
-    with pytest.raises(jsonschema.ValidationError) as refused:
+    with pytest.raises(jsonschema.ValidationError) as rejected:
         validate(job, schema("FederatedLearningJob"))
-    assert list(refused.value.absolute_path)[: len(path)] == list(path)
+    assert list(rejected.value.absolute_path)[: len(path)] == list(path)
 
 
 @pytest.mark.parametrize(
     "limits",
     [{}, {"maxReplicas": 0}, {"maxReplicas": 2, "minReplicas": 0}, {"maxReplicas": 1.5}, {"maxReplicas": 2**31}],
 )
-def test_limits_that_no_autoscaler_accepts_are_refused(limits: dict[str, Any]) -> None:
+def test_limits_that_no_autoscaler_accepts_are_rejected(limits: dict[str, Any]) -> None:
     part = schema("JointInferenceService")["properties"]["spec"]["properties"]["edgeWorker"]["properties"]["hpa"]
     validate({"maxReplicas": 2, "metrics": [{"type": "Resource"}], "behavior": {"scaleUp": {}}}, part)
     with pytest.raises(jsonschema.ValidationError):
@@ -245,16 +245,16 @@ LEARNING = [
 
 
 @pytest.mark.parametrize(("path", "value"), LEARNING)
-def test_a_spec_that_the_edge_cannot_evaluate_is_refused(path: str, value: Any) -> None:
+def test_a_spec_that_the_edge_cannot_evaluate_is_rejected(path: str, value: Any) -> None:
     job = parsed(next(sample.values[0] for sample in samples() if "kind: IncrementalLearningJob\n" in sample.values[0]))
     *above, name = path.split(".")
     part = job
     for step in above:
         part = part[step]
     part[name] = value
-    with pytest.raises(jsonschema.ValidationError) as refused:
+    with pytest.raises(jsonschema.ValidationError) as rejected:
         validate(job, schema("IncrementalLearningJob"))
-    assert list(refused.value.absolute_path) == path.split(".")
+    assert list(rejected.value.absolute_path) == path.split(".")
 
 
 def test_reading_an_invalid_object_names_the_path_of_the_error() -> None:
@@ -278,7 +278,9 @@ ILL_FORMED = [
 
 
 @pytest.mark.parametrize(("container", "path"), ILL_FORMED, ids=[path for _, path in ILL_FORMED])
-def test_a_malformed_template_field_that_we_read_is_refused_with_its_path(container: dict[str, Any], path: str) -> None:
+def test_a_malformed_template_field_that_we_read_is_rejected_with_its_path(
+    container: dict[str, Any], path: str
+) -> None:
     template = {"spec": {"containers": [{"name": "worker", "image": "worker:1", **container}]}}
     job = {
         "spec": {

@@ -57,7 +57,7 @@ def sample(kind: str, namespace: str) -> Json:
     return {**copy.deepcopy(samples()[kind]), "metadata": {"name": "sample", "namespace": namespace}}
 
 
-def test_a_mistake_in_two_fields_is_refused_with_its_reason(
+def test_a_mistake_in_two_fields_is_rejected_with_its_reason(
     cluster: Cluster, namespace: str, server_version: tuple[int, int]
 ) -> None:
     cluster.install_crds(crds())
@@ -66,9 +66,9 @@ def test_a_mistake_in_two_fields_is_refused_with_its_reason(
         obj = sample(kind, namespace)
         resource.create(obj, dry_run=True)
         mistake(obj["spec"])
-        with pytest.raises(InvalidError) as refused:
+        with pytest.raises(InvalidError) as rejected:
             resource.create(obj, dry_run=True)
-        actual = refused.value.message
+        actual = rejected.value.message
         if server_version < (1, 37):  # older servers name the type of the value
             actual = re.sub(r'"(object|array)": ', "", actual)
         assert actual.endswith(f'"sample" is invalid: {message}')
@@ -96,7 +96,7 @@ def test_changes_of_every_kind_arrive_without_another_list(cluster: Cluster, nam
         assert [informer.status().sources[0].lists for informer in informers] == lists
 
 
-def test_a_list_is_refused_as_a_time(cluster: Cluster, namespace: str) -> None:
+def test_a_list_is_rejected_as_a_time(cluster: Cluster, namespace: str) -> None:
     cluster.install_crds(crds())
     models = cluster.client.resource(API_VERSION, "Model")
     key = models.create(sample("Model", namespace)).key

@@ -81,7 +81,7 @@ def test_no_event_is_lost_or_seen_twice_when_watches_break(cluster: LocalCluster
 def test_a_gap_in_the_history_is_counted_and_bridged_by_a_list(cluster: LocalCluster, recorder: Recorder) -> None:
     make(cluster.client, "a")
     recorder.wait_for("pod a", lambda seen: seen.get("Pod", "a"), TIMEOUT)
-    # Versions move on by another kind; a watch that resumes from before the compaction is refused.
+    # Versions move on by another kind; a watch that resumes from before the compaction is rejected.
     config_maps = cluster.client.resource("v1", "ConfigMap")
     for number in range(3):
         config_maps.create({"metadata": {"name": f"c{number}", "namespace": "default"}})

@@ -23,7 +23,7 @@ class Edge:
         self._reports: list[Report] = []
         self._arrived = threading.Condition()
         self.full = threading.Event()
-        self._refusals = 0
+        self._rejections = 0
         self.claims.restore(self.ledger.load(), [])
         self._stop = threading.Event()
         self._server = EdgeServer(
@@ -47,16 +47,16 @@ class Edge:
             assert self._arrived.wait_for(lambda: len(self._reports) >= number, 30), self._reports
             return list(self._reports)
 
-    def wait_for_refusals(self, number: int) -> None:
+    def wait_for_rejections(self, number: int) -> None:
         """Block until so many more times a report was not accepted. The server waits for `FULL` seconds after each."""
         with self._arrived:
-            enough = self._refusals + number
-            assert self._arrived.wait_for(lambda: self._refusals >= enough, 60)
+            enough = self._rejections + number
+            assert self._arrived.wait_for(lambda: self._rejections >= enough, 60)
 
     def _accept(self, report: Report) -> bool:
         if self.full.is_set():
             with self._arrived:
-                self._refusals += 1
+                self._rejections += 1
                 self._arrived.notify_all()
             return False
         with self._arrived:

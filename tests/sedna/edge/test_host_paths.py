@@ -8,7 +8,7 @@ from pysedna.sedna.edge import HostPaths
 
 
 @pytest.mark.parametrize(
-    ("allowed", "accepted", "refused"),
+    ("allowed", "accepted", "rejected"),
     [
         ("/", "/model /data/ /etcetera /opt/models /mnt/etc", "/ // /. /etc //etc/ /./etc/x /var/lib/kubelet /opt"),
         ("/", "/data/..x", "/data/../etc /data/.. etc ./data /rootfs/etc /proc/1/root /home/me/.ssh"),
@@ -18,9 +18,9 @@ from pysedna.sedna.edge import HostPaths
         ("", "", "/data"),
     ],
 )
-def test_a_path_allows_its_subdirectories_except_system_directories(allowed: str, accepted: str, refused: str) -> None:
+def test_a_path_allows_its_subdirectories_except_system_directories(allowed: str, accepted: str, rejected: str) -> None:
     paths = HostPaths(tuple(allowed.split()))
-    assert [path for path in f"{accepted} {refused}".split() if paths.check(path) is None] == accepted.split()
+    assert [path for path in f"{accepted} {rejected}".split() if paths.check(path) is None] == accepted.split()
 
 
 def test_a_url_without_a_scheme_is_a_host_path() -> None:

@@ -15,7 +15,7 @@ import trustme
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
-from pysedna.sedna.edge import Refused
+from pysedna.sedna.edge import Rejected
 from pysedna.sedna.edge.errors import CannotCheck
 from pysedna.sedna.edge.identity import ClientCertificates, Credentials, ServiceAccountTokens, TokenFile
 
@@ -83,17 +83,17 @@ def test_a_client_with_the_certificate_of_its_node_is_accepted(name: str, tmp_pa
     authority.identity.check(authority.connect(authority.issue(name)))
 
 
-def test_a_client_with_another_certificate_or_none_is_refused(tmp_path: Path) -> None:
+def test_a_client_with_another_certificate_or_none_is_rejected(tmp_path: Path) -> None:
     authority = Authority(tmp_path)
     for credentials in (Credentials("edge-0"), authority.connect(authority.issue("edge-1"))):
-        with pytest.raises(Refused, match="edge-0: the client's certificate is for"):
+        with pytest.raises(Rejected, match="edge-0: the client's certificate is for"):
             authority.identity.check(credentials)
 
 
-def test_a_connected_client_is_refused_when_its_certificate_has_expired(tmp_path: Path) -> None:
+def test_a_connected_client_is_rejected_when_its_certificate_has_expired(tmp_path: Path) -> None:
     authority = Authority(tmp_path)
     connected = authority.connect(authority.issue("edge-0"))
-    with time_machine.travel(datetime(2999, 1, 3, tzinfo=UTC)), pytest.raises(Refused, match="expired on"):
+    with time_machine.travel(datetime(2999, 1, 3, tzinfo=UTC)), pytest.raises(Rejected, match="expired on"):
         authority.identity.check(connected)
 
 
@@ -102,7 +102,7 @@ def test_a_revoked_certificate_loses_its_connection_and_gets_no_other(tmp_path: 
     stolen = authority.issue("edge-0")
     connected = authority.connect(stolen)
     authority.revoke(stolen)
-    with pytest.raises(Refused, match="has changed"):
+    with pytest.raises(Rejected, match="has changed"):
         authority.identity.check(connected)
     with pytest.raises(ssl.SSLError, match="revoked"):
         authority.connect(stolen)
@@ -115,21 +115,21 @@ def test_a_token_is_valid_only_while_it_is_in_the_file(tmp_path: Path) -> None:
     identity = TokenFile(file)
     identity.check(credentials)
     file.write_text("edge-0 b\n")
-    with pytest.raises(Refused):
+    with pytest.raises(Rejected):
         identity.check(credentials)
     file.write_text("edge-0 a\nedge-1\n")
     with pytest.raises(CannotCheck, match="line 2"):
         identity.check(credentials)
 
 
-def test_a_token_review_that_times_out_does_not_count_as_a_refusal() -> None:
+def test_a_token_review_that_times_out_does_not_count_as_a_rejection() -> None:
     reviewer: Any = Reviewer(None, "[invalid bearer token, context deadline exceeded]")
     with pytest.raises(CannotCheck):
         ServiceAccountTokens(reviewer, "sedna:lc").check(Credentials.of("edge-0 TOKEN", None))
 
 
-def test_a_token_that_is_not_text_is_refused() -> None:
-    with pytest.raises(Refused, match="unprintable"):
+def test_a_token_that_is_not_text_is_rejected() -> None:
+    with pytest.raises(Rejected, match="unprintable"):
         Credentials.of("edge-0 \udcff", None)
 
 
@@ -147,7 +147,7 @@ def test_a_client_with_a_service_account_token_of_its_node_is_accepted() -> None
         ({"username": ACCOUNT}, "None"),
     ],
 )
-def test_a_client_with_another_token_is_refused(user: Any, reason: str) -> None:
+def test_a_client_with_another_token_is_rejected(user: Any, reason: str) -> None:
     reviewer: Any = Reviewer(user)
-    with pytest.raises(Refused, match=reason):
+    with pytest.raises(Rejected, match=reason):
         ServiceAccountTokens(reviewer, "sedna:lc").check(Credentials.of("edge-0 TOKEN", None))

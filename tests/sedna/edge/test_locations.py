@@ -24,5 +24,5 @@ def test_paths_and_s3_urls_with_keys_can_be_opened(url: str) -> None:
         pytest.param("/a" * 513, "at most 1024 bytes", id="long path"),
     ],
 )
-def test_other_locations_are_refused_with_the_reason(url: str, message: str) -> None:
+def test_other_locations_are_rejected_with_the_reason(url: str, message: str) -> None:
     assert message in (check_location(url, None) or "")

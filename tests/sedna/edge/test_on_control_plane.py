@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from pysedna.sedna.edge import Key, Refused
+from pysedna.sedna.edge import Key, Rejected
 from pysedna.sedna.edge.identity import Credentials, ServiceAccountTokens
 from pysedna.sedna.edge.ledger import Ledger
 from tests.support.cluster import Cluster
@@ -33,9 +33,9 @@ def test_a_token_opens_the_node_of_its_pod_only(cluster: Cluster, namespace: str
 
     identity = ServiceAccountTokens(client, f"{namespace}:lc")
     identity.check(Credentials.of(f"{node} {token}", None))
-    with pytest.raises(Refused, match="for a pod on"):
+    with pytest.raises(Rejected, match="for a pod on"):
         identity.check(Credentials.of(f"other {token}", None))
-    with pytest.raises(Refused, match="invalid token"):
+    with pytest.raises(Rejected, match="invalid token"):
         identity.check(Credentials.of(f"{node} {token}x", None))
 
 

@@ -65,8 +65,8 @@ def test_wrong_tokens_and_reconnects_cause_few_reviews_and_a_known_node_still_co
 
     async def play() -> None:
         assert await knock("good", "a") == {90.0: 1}, "the API server may have answered from its cache"
-        assert await knock("bad", "a" * 30) == {"Refused": 20, "RateLimited": 10}
-        assert await knock("bad", "bcde" * 10) == {"Refused": 30, "RateLimited": 10}
+        assert await knock("bad", "a" * 30) == {"Rejected": 20, "RateLimited": 10}
+        assert await knock("bad", "bcde" * 10) == {"Rejected": 30, "RateLimited": 10}
         assert await knock("good", "a" * 30) == {90.0: 19, "RateLimited": 11}
 
     asyncio.run(play())

@@ -134,7 +134,7 @@ def test_a_result_counts_even_without_usable_metrics(metric: Any) -> None:
     assert (lifelong_change(running, report)).keys() == {"conditions"}
 
 
-def test_reports_are_refused_when_too_many_objects_have_pending_ones() -> None:
+def test_reports_are_rejected_when_too_many_objects_have_pending_ones() -> None:
     reports = ReportWriter(Manager(FakeClient(kinds=DEFINITIONS), name="m", http=None), limit=1)
     first, second = (Report(Key("dataset", "default", name), {"numberOfSamples": 1}) for name in ("a", "b"))
     assert [reports.accept(report) for report in (first, first, second)] == [True, True, False]
@@ -155,7 +155,7 @@ def test_a_result_is_written_although_other_reports_about_the_job_follow() -> No
     assert len(reports) == 0
 
 
-def test_reports_are_refused_when_pending_ones_use_too_much_memory() -> None:
+def test_reports_are_rejected_when_pending_ones_use_too_much_memory() -> None:
     reports = ReportWriter(Manager(FakeClient(kinds=DEFINITIONS), name="m", http=None))
     accepted = [reports.accept(Report(Key("dataset", "default", name), {}, 15 << 20)) for name in "aaabc"]
     assert accepted == [True, True, True, True, False]

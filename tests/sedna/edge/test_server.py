@@ -15,7 +15,7 @@ from aiohttp import ClientSession, WSMsgType
 
 from informers import Object
 from informers.errors import ApiError, InternalError, InvalidError, ServiceUnavailableError
-from pysedna.sedna.edge import Key, Refused
+from pysedna.sedna.edge import Key, Rejected
 from pysedna.sedna.edge.frames import MAX_FRAME, Report
 from pysedna.sedna.edge.identity import Credentials, NodeTokens
 from pysedna.sedna.edge.objects import edge_dataset, edge_object
@@ -110,7 +110,7 @@ def test_a_record_that_the_api_server_rejects_is_not_tried_again(
         assert retries.get(timeout=60) == math.inf
 
 
-def test_a_node_stays_connected_while_it_cannot_be_checked_and_until_it_is_refused(
+def test_a_node_stays_connected_while_it_cannot_be_checked_and_until_it_is_rejected(
     start_edge: StartEdge, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     monkeypatch.setattr("pysedna.sedna.edge.server.RECHECK", 0.01)
@@ -119,12 +119,12 @@ def test_a_node_stays_connected_while_it_cannot_be_checked_and_until_it_is_refus
 
     class Scripted:
         def check(self, credentials: Credentials) -> None:
-            if error := answers.pop(0) if answers else Refused("revoked"):
+            if error := answers.pop(0) if answers else Rejected("revoked"):
                 raise error
 
     node = start_edge(identity=Scripted()).node("edge-0")
     with node:
-        node.wait(lambda: node.refused == 403)
+        node.wait(lambda: node.rejected == 403)
     assert caplog.text.count("has connected") == caplog.text.count("is no longer accepted: revoked") == 1
 
 
@@ -135,20 +135,20 @@ def test_a_wait_for_a_node_ends_when_the_node_is_stopped(start_edge: StartEdge) 
         assert isinstance(waiting.exception(60), TimeoutError)
 
 
-def test_a_second_client_of_the_same_name_is_refused_while_the_first_answers(
+def test_a_second_client_of_the_same_name_is_rejected_while_the_first_answers(
     start_edge: StartEdge, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("pysedna.sedna.edge.server.RESPONSE_TIMEOUT", TIMEOUT)
     edge = start_edge()
     with edge.node("edge-0") as first, edge.node("edge-0") as second:
-        assert (first.connected, second.refused) == (True, 409)
+        assert (first.connected, second.rejected) == (True, 409)
 
 
 @pytest.mark.parametrize(("node", "token"), [("edge-0", ""), ("edge-0", "b"), ("edge-1", "a"), ("Edge 0", "a")])
-def test_a_client_without_the_token_of_its_node_is_refused(start_edge: StartEdge, node: str, token: str) -> None:
+def test_a_client_without_the_token_of_its_node_is_rejected(start_edge: StartEdge, node: str, token: str) -> None:
     edge = start_edge(identity=NodeTokens({"edge-0": "a", "edge-1": "b"}))
     with edge.node(node, token=token) as client:
-        assert client.refused == 403
+        assert client.rejected == 403
 
 
 def test_a_report_about_an_object_of_another_node_is_ignored(start_edge: StartEdge) -> None:
@@ -199,7 +199,7 @@ def test_a_node_waits_while_its_reports_are_not_accepted_and_loses_none(
     with node, edge.node("edge-1") as other:
         other.wait_for_objects(JOB)
         node.wait_for_objects(JOB)
-        edge.wait_for_refusals(5)  # several times the patience
+        edge.wait_for_rejections(5)  # several times the patience
         assert "edge-0 does not answer" not in caplog.text
         monkeypatch.setattr("pysedna.sedna.edge.server.RESPONSE_TIMEOUT", TIMEOUT)
         edge.full.clear()

@@ -52,7 +52,7 @@ def test_the_owner_of_a_worker_follows_from_its_report(sent: bytes, owner: Key) 
         (body(ownerName=None), "expected a string for ownerName, got None"),
     ],
 )
-def test_a_report_without_an_owner_is_refused(sent: bytes, complaint: str) -> None:
+def test_a_report_without_an_owner_is_rejected(sent: bytes, complaint: str) -> None:
     with pytest.raises(BadFrame, match=complaint):
         worker_report(sent)
 
@@ -75,5 +75,5 @@ def test_a_server_without_authentication_accepts_worker_reports(start_edge: Star
     assert post(edge.url, body()) == 503
 
 
-def test_a_server_with_authentication_refuses_worker_reports(start_edge: StartEdge) -> None:
+def test_a_server_with_authentication_rejects_worker_reports(start_edge: StartEdge) -> None:
     assert post(start_edge(identity=NodeTokens({"edge-1": "secret"})).url, body()) == 403

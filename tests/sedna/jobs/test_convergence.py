@@ -232,7 +232,7 @@ def test_a_service_converges(kind: str) -> None:
         start_workers,
         service.delete,
         objects=REFERENCES[:2],
-        sample="refused:1:1 down:2 refused:2:1 crash:3:1",
+        sample="rejected:1:1 down:2 rejected:2:1 crash:3:1",
     )
 
 
@@ -291,7 +291,7 @@ def test_a_round_of_learning_converges(kind: str, format: str) -> None:
         job.delete,
         objects=[*REFERENCES[:2], make.dataset("samples", f"/data/d.{format}", format=format)],
         skip=["*:8+*"],  # the Model gets no metrics from a job that is deleted before its deployment is noticed
-        sample="delete-child:2:Pod/ns/a-train-0 down:5 delete-child:8:Pod/ns/a-inference-0 refused:8:2",
+        sample="delete-child:2:Pod/ns/a-train-0 down:5 delete-child:8:Pod/ns/a-inference-0 rejected:8:2",
     )
 
 
@@ -311,5 +311,5 @@ def test_a_reference_converges(manifest: Callable[..., dict[str, Any]]) -> None:
         create_secret,
         reference.patch(url="s3://bucket/new.csv"),
         reference.delete,
-        sample="refused:1:1 lag:2:Secret down:3",
+        sample="rejected:1:1 lag:2:Secret down:3",
     )

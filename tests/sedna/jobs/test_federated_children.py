@@ -322,7 +322,7 @@ def test_trainers_may_be_restarted_for_ever_if_the_aggregation_worker_decides() 
     assert wanted(manifest)
 
 
-def test_a_spec_that_its_type_refuses_is_a_problem_with_the_path() -> None:
+def test_a_spec_that_its_type_rejects_is_a_problem_with_the_path() -> None:
     manifest = make.federated_manifest()
     del manifest["spec"]["trainingWorkers"][1]["dataset"]
     said = read_job(Object.from_dict(manifest), FederatedLearningJobSpec)

@@ -1,4 +1,4 @@
-"""A federated learning job that meets bad input, refusals, missing things, and hands on its children."""
+"""A federated learning job that meets bad input, rejections, missing things, and hands on its children."""
 
 from __future__ import annotations
 
@@ -102,15 +102,15 @@ def test_a_mark_of_a_generation_that_does_not_exist_keeps_no_worker_from_being_r
     assert "app" not in service["spec"]["selector"]
 
 
-def test_a_refused_pod_is_reported_with_the_servers_message_and_the_others_are_created(scene: FederatedScene) -> None:
+def test_a_rejected_pod_is_reported_with_the_servers_message_and_the_others_are_created(scene: FederatedScene) -> None:
     scene.job()
     scene.manager.pull_all()
     scene.manager.fail_next = InvalidError("spec.containers[0].image: Required value")
     scene.manager.drain()
-    refused = scene.condition("Pending")
-    assert refused["reason"] == "WorkerRejected"
-    assert "spec.containers[0].image: Required value" in refused["message"]
-    assert len(scene.pods()) == 3, "the refused one was the Service"
+    rejected = scene.condition("Pending")
+    assert rejected["reason"] == "WorkerRejected"
+    assert "spec.containers[0].image: Required value" in rejected["message"]
+    assert len(scene.pods()) == 3, "the rejected one was the Service"
 
 
 def test_a_failed_write_is_tried_again_and_never_swallowed(scene: FederatedScene) -> None:

@@ -340,18 +340,18 @@ def test_an_edge_worker_waits_for_an_old_pod_that_the_cache_receives_during_the_
         ("patch", "Deployment", EDGE),
     ],
 )
-def test_a_refused_child_is_reported_and_written_within_a_minute_after_the_policy_is_corrected(
+def test_a_rejected_child_is_reported_and_written_within_a_minute_after_the_policy_is_corrected(
     scene: Scene, verb: str, kind: str, name: str
 ) -> None:
     attempts: list[str] = []
 
-    def refuse(called: str, on: Any, key: Any) -> ForbiddenError | None:
+    def reject(called: str, on: Any, key: Any) -> ForbiddenError | None:
         if (called, on[1]) != (verb, kind) or key.name != name:
             return None
         attempts.append(key.name)
         return ForbiddenError(f"denied by policy (request {len(attempts)})")
 
-    scene.manager.fault = refuse
+    scene.manager.fault = reject
     cloud = make.inference_manifest()["spec"]["cloudWorker"]
     scene.service(cloudWorker={**cloud, "hpa": {"maxReplicas": 3}})
     scene.pass_time(1)

@@ -114,7 +114,7 @@ def test_a_model_gets_its_metrics_although_the_clock_of_the_api_server_is_ahead(
     assert scene.cluster.find(world.MODEL, "model")["status"]["metrics"] == [{"key": "precision", "value": "[0.9]"}]
 
 
-def test_a_job_says_once_that_the_status_of_its_model_is_refused(learning_scene: NewScene) -> None:
+def test_a_job_says_once_that_the_status_of_its_model_is_rejected(learning_scene: NewScene) -> None:
     scene = running(learning_scene())
     scene.manager.fault = lambda verb, kind, key: (
         ForbiddenError(f"denied at {scene.now}") if (verb, kind) == ("patch", world.MODEL) else None
@@ -330,7 +330,7 @@ def test_the_local_controller_gets_urls_at_which_it_can_replace_the_models(learn
         (KINDS[0], {"initialModel": {"name": "none"}}, "ModelNotFound", "none"),
     ],
 )
-def test_a_job_that_a_local_controller_cannot_handle_is_refused(
+def test_a_job_that_a_local_controller_cannot_handle_is_rejected(
     learning_scene: NewScene, kind: str, spec: dict[str, Any], reason: str, said: str
 ) -> None:
     scene = learning_scene(kind)

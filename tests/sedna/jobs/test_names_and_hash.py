@@ -27,7 +27,7 @@ def test_names_are_those_of_upstream_with_the_index_as_suffix() -> None:
     assert names.app_label("svc", "userworker") == "svc-userworker-svc"
 
 
-def test_the_longest_valid_name_is_accepted_and_a_longer_one_is_refused_with_the_limit() -> None:
+def test_the_longest_valid_name_is_accepted_and_a_longer_one_is_rejected_with_the_limit() -> None:
     assert check(LONG) is None
     problem = check(LONG + "a")
     assert problem.reason == "NameTooLong"
@@ -35,7 +35,7 @@ def test_the_longest_valid_name_is_accepted_and_a_longer_one_is_refused_with_the
 
 
 @pytest.mark.parametrize("name", ["yolo.v5", "5g", "Upper"])
-def test_a_name_that_is_invalid_for_a_service_is_refused(name: str) -> None:
+def test_a_name_that_is_invalid_for_a_service_is_rejected(name: str) -> None:
     assert check(name).reason == "InvalidName"
 
 

@@ -16,7 +16,7 @@ def made(*sources: StorageLocation) -> Storage:
     return result
 
 
-def refused(*sources: StorageLocation) -> Problem:
+def rejected(*sources: StorageLocation) -> Problem:
     result = storage(sources)
     assert isinstance(result, Problem), result
     return result
@@ -47,7 +47,7 @@ def test_a_path_with_a_slash_at_its_end_is_a_directory_and_is_mounted_itself() -
 
 @pytest.mark.parametrize("url", ["/", "//", "/.", "/etc", "/etc/kubernetes/x", "/data/x?/../../etc/x", "/data/#/../.."])
 def test_the_root_and_the_system_directories_of_the_node_are_not_mounted(url: str) -> None:
-    assert refused(StorageLocation("MODEL_URL", url)).reason == "HostPathForbidden"
+    assert rejected(StorageLocation("MODEL_URL", url)).reason == "HostPathForbidden"
 
 
 @pytest.mark.parametrize("url", ["/model", "/m.pb", "/opt/model"])
@@ -158,7 +158,7 @@ def test_an_index_file_on_the_node_is_read_by_the_init_container_only() -> None:
     ],
 )
 def test_a_url_that_cannot_work_is_a_problem_that_names_it(url: str, says: str) -> None:
-    problem = refused(StorageLocation("MODEL_URL", url, download=True))
+    problem = rejected(StorageLocation("MODEL_URL", url, download=True))
     assert problem.reason == "InvalidURL"
     assert url in problem.message
     assert "MODEL_URL" in problem.message
@@ -167,7 +167,7 @@ def test_a_url_that_cannot_work_is_a_problem_that_names_it(url: str, says: str) 
 
 def test_two_stores_in_one_worker_are_a_problem_since_there_is_one_set_of_variables() -> None:
     other = Credential("other", "https://elsewhere")
-    problem = refused(
+    problem = rejected(
         StorageLocation("A", "s3://a/x", credential=KEYS), StorageLocation("B", "s3://b/x", credential=other)
     )
     assert problem.reason == "CredentialClash"

@@ -215,7 +215,7 @@ def test_a_worker_that_reaches_the_cache_during_a_reconcile_is_not_pruned(switch
 
 
 @pytest.mark.parametrize("kind", [FEDERATED])
-def test_a_refused_adoption_is_reported_and_costs_no_worker(switch: Switch) -> None:
+def test_a_rejected_adoption_is_reported_and_costs_no_worker(switch: Switch) -> None:
     switch.manager.fault = lambda verb, kind, key: ForbiddenError("no") if (verb, kind[1]) == ("patch", "Pod") else None
     world.pass_time(switch.cluster, switch.manager, 5)
     assert (switch.status()["reason"], switch.pods()) == ("WorkerRejected", switch.before)

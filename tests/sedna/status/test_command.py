@@ -40,8 +40,8 @@ def test_without_access_to_all_namespaces_the_command_explains_how_to_select_one
 ) -> None:
     client = FakeClient(kinds=crds())
     client.fail_next("list", "*", ForbiddenError("jobs is forbidden"), times=2)
-    assert "jobs is forbidden" in (refused := run(client, monkeypatch).output)
-    assert "--namespace" in refused
+    assert "jobs is forbidden" in (rejected := run(client, monkeypatch).output)
+    assert "--namespace" in rejected
     assert "--namespace" not in run(client, monkeypatch, "-n", "a").output
 
 

@@ -106,9 +106,9 @@ CAUSES = {
         "Raise the quota",
         "kubectl describe resourcequota compute -n ns",
     ),
-    "a webhook refuses": (
+    "a webhook rejects": (
         [pending(REFUSED + 'admission webhook "images.example.com" denied the request: image fed:2 is not signed')],
-        "Webhook images.example.com refuses workers",
+        "Webhook images.example.com rejects workers",
         "meets the rule",
         "kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations",
     ),
@@ -118,15 +118,15 @@ CAUSES = {
         "service behind the webhook",
         "kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations",
     ),
-    "a policy refuses": (
+    "a policy rejects": (
         [pending(FORBIDDEN + "ValidatingAdmissionPolicy 'limits' with binding 'all' denied request: set limits")],
-        "Policy limits refuses workers",
+        "Policy limits rejects workers",
         "meets the policy",
         "kubectl describe validatingadmissionpolicy limits",
     ),
-    "the pod security level refuses": (
+    "the pod security level rejects": (
         [pending(FORBIDDEN + 'violates PodSecurity "restricted:latest": runAsNonRoot != true')],
-        "The pod security level of ns refuses workers",
+        "The pod security level of ns rejects workers",
         "securityContext",
         "kubectl describe namespace ns",
     ),

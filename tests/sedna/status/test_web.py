@@ -74,7 +74,7 @@ def test_the_page_is_served_under_addresses_and_localhost(host: str) -> None:
 
 
 @pytest.mark.parametrize("host", ["evil.example", "127.0.0.1.evil.example", "localhost.evil.example:80", "", "["])
-def test_a_foreign_name_that_leads_to_this_address_is_refused(host: str) -> None:
+def test_a_foreign_name_that_leads_to_this_address_is_rejected(host: str) -> None:
     assert asked_as(host) == [403, 403]
 
 

@@ -1,1 +1,1 @@
-"""The objects that a job consists of, as manifests: pods, Deployments, Services and autoscalers. Pure functions."""
+"""Pure functions that build the manifests of a job's children: pods, Deployments, Services and autoscalers."""

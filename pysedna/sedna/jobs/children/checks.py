@@ -1,11 +1,12 @@
-"""What pod templates may not ask for: reserved accounts, forbidden host paths, and ports that clash. Pure.
+"""Checks pod templates for reserved service accounts, forbidden host paths and conflicting ports. Does no I/O.
 
-The manager creates workers with its own permissions, so the API server cannot apply those of a job's author. See
-`docs/concepts/threat-model.md`. The host paths that follow from URLs are checked in `storage`.
+The manager creates workers with its own permissions, so the API server cannot enforce the permissions of the user who
+wrote the job. See `docs/concepts/threat-model.md`. Host paths that are derived from URLs are checked in `storage`.
 
-A worker on the host network occupies the ports that its containers declare (the API server copies them to `hostPort`)
-and the port on which it listens by contract. Other workers occupy their `hostPort`s. Two pods that are pinned to one
-node and need the same port never run at the same time: the kubelet rejects the second one.
+A worker on the host network occupies the ports that its containers declare (the API server copies them to `hostPort`).
+It also occupies the fixed port on which its type of worker listens (`Worker.port`). Other workers occupy their
+`hostPort`s. Two pods that are pinned to one node and need the same port never run at the same time, because the kubelet
+rejects the second pod.
 """
 
 from __future__ import annotations
@@ -27,19 +28,19 @@ def check_access(
     """Return the problem of the first template that has a reserved service account or a forbidden host path."""
     for worker in workers:
         spec = worker.template["spec"]
-        # The API server still accepts the deprecated field.
+        # `serviceAccount` is deprecated, but the API server still accepts it.
         account = str(spec.get("serviceAccountName") or spec.get("serviceAccount") or "default")
         if account in reserved_accounts or f"{job.namespace}:{account}" in reserved_accounts:
             message = f"service account {account!r} is reserved; set serviceAccountName to another one"
             return Problem(ACCOUNT_FORBIDDEN, f"{worker.type} worker: {message}")
         for path in _host_paths(spec):
-            if path != hot_update_directory(job.object) and (refusal := host_paths.check(path)):
-                return Problem(HOST_PATH_FORBIDDEN, f"{worker.type} worker: {refusal}")
+            if path != hot_update_directory(job.object) and (rejection := host_paths.check(path)):
+                return Problem(HOST_PATH_FORBIDDEN, f"{worker.type} worker: {rejection}")
     return None
 
 
 def _host_paths(spec: Mapping[str, Any]) -> Iterator[str]:
-    """The paths of the hostPath volumes. Malformed volumes are left to the API server, which rejects them."""
+    """Yield the paths of the hostPath volumes. Malformed volumes are skipped, because the API server rejects them."""
     volumes = spec.get("volumes")
     for volume in volumes if isinstance(volumes, list) else ():
         match volume:
@@ -49,7 +50,7 @@ def _host_paths(spec: Mapping[str, Any]) -> Iterator[str]:
 
 @dataclass(frozen=True, slots=True)
 class PortUser:
-    """A worker by its name, the pod spec with which it is created, and the port on which it listens by contract."""
+    """A worker's name, its pod spec, and the fixed port on which its type of worker listens, if any."""
 
     name: str
     spec: Mapping[str, Any]
@@ -57,10 +58,10 @@ class PortUser:
 
 
 def check_ports(users: Sequence[PortUser]) -> Problem | None:
-    """The first conflict, within one worker or between two that are pinned to one node."""
+    """Return the first port conflict within one worker, or between two workers that are pinned to the same node."""
     taken: dict[tuple[str, str, int], str] = {}
     for user in users:
-        node = user.spec.get("nodeName") or f"\0{user.name}"  # not pinned: conflicts with itself only
+        node = user.spec.get("nodeName") or f"\0{user.name}"  # an unpinned worker conflicts with no other worker
         for protocol, port in _used_ports(user):
             other = taken.setdefault((node, protocol, port), user.name)
             if other is not user.name:

@@ -1,7 +1,7 @@
 """The Deployment of a service's worker: its manifest, its update, its state and its autoscaler.
 
-The number of replicas is written only if the spec of the service has one. Otherwise it belongs to the user or an
-autoscaler.
+The number of replicas is written only if the spec of the service sets it. Otherwise the user or an autoscaler controls
+the number of replicas.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from pysedna.sedna.jobs.children.worker import Worker
 def deployment(
     job: Job[Any], worker: Worker, template: Mapping[str, Any], *, spec_hash: str, recreate: bool
 ) -> dict[str, Any]:
-    """The Deployment of one worker. `recreate`: stop the old pod before a new one starts."""
+    """Return the Deployment of one worker. With `recreate`, the old pod is stopped before a new pod starts."""
     selector = {
         **labels.selector(job, worker.type, worker.index),
         labels.APP: names.app_label(job.name, worker.type),
@@ -45,12 +45,14 @@ def deployment(
 
 
 def update(live: Object, desired: Mapping[str, Any], kind: str) -> Mapping[str, Any]:
-    """The live Deployment with the desired replicas and, unless it has the desired hash, template and strategy.
+    """Return the live Deployment, updated to match the desired Deployment.
 
-    The selector, which is immutable, and what others have added outside the template are kept.
+    The number of replicas is always updated. The template and the strategy are updated only if the spec hash differs,
+    or if the pods must stop using the node's cache. The selector is immutable, so it is kept. Whatever other clients
+    have added outside the template is kept too.
     """
-    wanted, count = desired["metadata"], desired["spec"].get("replicas", replicas(live))
-    is_current = template_hash(live, kind) == wanted["labels"][labels.hash_label(kind)]
+    desired_metadata, count = desired["metadata"], desired["spec"].get("replicas", replicas(live))
+    is_current = template_hash(live, kind) == desired_metadata["labels"][labels.hash_label(kind)]
     is_current = is_current and not _has_lost_its_cache(live, desired)
     if is_current and count == replicas(live):
         return live
@@ -58,8 +60,8 @@ def update(live: Object, desired: Mapping[str, Any], kind: str) -> Mapping[str, 
     result["spec"]["replicas"], metadata = count, result["metadata"]
     if is_current:
         return result
-    metadata["labels"] = {**(metadata.get("labels") or {}), **wanted["labels"]}
-    metadata["annotations"] = {**(metadata.get("annotations") or {}), **wanted["annotations"]}
+    metadata["labels"] = {**(metadata.get("labels") or {}), **desired_metadata["labels"]}
+    metadata["annotations"] = {**(metadata.get("annotations") or {}), **desired_metadata["annotations"]}
     spec, strategy = result["spec"], desired["spec"]["strategy"]
     spec["template"] = desired["spec"]["template"]
     if is_recreated(desired):
@@ -70,13 +72,16 @@ def update(live: Object, desired: Mapping[str, Any], kind: str) -> Mapping[str, 
 
 
 def _has_lost_its_cache(live: Object, desired: Mapping[str, Any]) -> bool:
-    """Whether the pods are rejected, and a policy has begun to forbid the host path of the node's cache."""
+    """Return whether the pods are being rejected because a policy now forbids the host path of the node's cache."""
     had, has = (uses_node_cache(each["spec"]["template"]["spec"]) for each in (live, desired))
     return had and not has and readiness(live).message.startswith("FailedCreate")
 
 
 def adopt(live: Object, job: Job[Any], *, spec_hash: str, recreate: bool) -> dict[str, Any]:
-    """A Deployment of Sedna's manager with its hash in an annotation. A label in the template would restart it."""
+    """Return a Deployment that Sedna's Global Manager has created, with our spec hash added as an annotation.
+
+    We normally put the hash in a label of the pod template, but adding that label would restart the pods.
+    """
     result: dict[str, Any] = live.to_dict()
     added = {labels.GENERATION: str(job.generation), labels.ADOPTED: spec_hash}
     result["metadata"]["annotations"] = {**live.annotations, **added}
@@ -86,15 +91,16 @@ def adopt(live: Object, job: Job[Any], *, spec_hash: str, recreate: bool) -> dic
 
 
 def is_recreated(deployment: Mapping[str, Any]) -> bool:
-    """Whether the Deployment stops its old pods before it starts new ones."""
+    """Return whether the Deployment stops its old pods before it starts new pods."""
     return bool((deployment["spec"].get("strategy") or {}).get("type") == "Recreate")
 
 
 def _as_new_revision(template: Mapping[str, Any], live: Object) -> dict[str, Any]:
-    """The template with an annotation that no earlier template of this Deployment has.
+    """Return the template with an annotation that makes it differ from all earlier templates of this Deployment.
 
-    With an earlier template, a Deployment scales up the ReplicaSet of that template and does not wait for that
-    ReplicaSet's own pods, which may still be stopping. A spec that is changed and changed back would then run twice.
+    When a Deployment returns to an earlier template, it scales up the old ReplicaSet of that template. It does not wait
+    for the pods of that ReplicaSet, which may still be terminating. Without the annotation, two copies of a worker
+    could therefore run at once after the spec is changed and then changed back.
     """
     metadata = template["metadata"]
     annotations = {**(metadata.get("annotations") or {}), labels.ROLL: str(live.generation)}
@@ -102,18 +108,19 @@ def _as_new_revision(template: Mapping[str, Any], live: Object) -> dict[str, Any
 
 
 def template_hash(live: Object, kind: str) -> str:
-    """The spec hash in the labels of the Deployment's template, or else the adopted one; empty if there is none.
+    """Return the spec hash of a Deployment, or an empty string if it has none.
 
-    A rollback by hand restores the earlier template with its hash.
+    The hash is read from the labels of the pod template, so a manual rollback also restores the earlier hash. If the
+    template has no such label, the hash is read from the annotation that `adopt` has set.
     """
     metadata = ((live.get("spec") or {}).get("template") or {}).get("metadata") or {}
     return str((metadata.get("labels") or {}).get(labels.hash_label(kind)) or live.annotations.get(labels.ADOPTED, ""))
 
 
 def replicas(live: Object) -> int:
-    """The number of replicas in the spec."""
-    wanted = (live.get("spec") or {}).get("replicas")
-    return 1 if wanted is None else int(wanted)
+    """Return the number of replicas in the spec of a Deployment."""
+    count = (live.get("spec") or {}).get("replicas")
+    return 1 if count is None else int(count)
 
 
 def max_unavailable(live: Object, replicas: int) -> int:
@@ -123,12 +130,15 @@ def max_unavailable(live: Object, replicas: int) -> int:
 
 
 def is_available(live: Object) -> bool:
-    """Whether all replicas are rolled out and available. A Deployment that is scaled to 0 is not available."""
+    """Return whether all replicas are rolled out and available. A Deployment that is scaled to 0 is not available."""
     return replicas(live) > 0 and readiness(live).ready
 
 
 def rollout_problem(live: Object) -> Problem | None:
-    """Why the rollout is stuck; None if it is not. Unlike `readiness`, a service also fails if its pods are refused."""
+    """Return why the rollout is stuck, or None if it is not stuck.
+
+    Unlike `readiness`, this function also counts it as a failure when the API server rejects the pods.
+    """
     state = readiness(live)
     message = f"Deployment {live.name}: {state.message}"
     if state.state == "Failed":
@@ -137,7 +147,7 @@ def rollout_problem(live: Object) -> Problem | None:
 
 
 def check_autoscaling(worker_type: str, scaling: HorizontalPodAutoscaling | None) -> Problem | None:
-    """The problem of limits that contradict each other."""
+    """Return a problem if `minReplicas` is greater than `maxReplicas`."""
     if scaling is None or scaling.min_replicas is None or scaling.min_replicas <= scaling.max_replicas:
         return None
     return Problem(
@@ -148,7 +158,7 @@ def check_autoscaling(worker_type: str, scaling: HorizontalPodAutoscaling | None
 
 
 def autoscaler(job: Job[Any], worker_type: str, deployment: str, scaling: HorizontalPodAutoscaling) -> dict[str, Any]:
-    """The autoscaler of the Deployment of one worker."""
+    """Return the HorizontalPodAutoscaler for the Deployment of one worker."""
     limits = msgspec.to_builtins(scaling)
     own_labels = {**labels.selector(job, worker_type), labels.hash_label(job.kind): spec_hash(limits)}
     return {

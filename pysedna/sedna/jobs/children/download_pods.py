@@ -1,7 +1,8 @@
-"""The pod that runs only the downloads of a worker. `reconcile.rollouts` says when it is needed. Pure.
+"""Builds the pod that runs only the downloads of a worker. `reconcile.rollouts` says when such a pod is needed.
 
-It reaches the store in the same way as the worker: with the worker's network, service account and labels. It has none
-of the worker's ports, devices or volumes, so it can run while the old worker still holds these.
+The download pod reaches the storage in the same way as the worker: with the worker's network, service account and
+labels. It has none of the worker's ports, devices or volumes, so it can run while the old worker is still using them.
+The functions here do no I/O.
 """
 
 from __future__ import annotations
@@ -29,16 +30,16 @@ _INHERITED = (
 def download_pod(
     job: Job[Any], workload: Workload, storage: Storage, node: str, *, is_small: bool = False
 ) -> dict[str, Any]:
-    """Return the pod for a worker that has downloads.
+    """Return the download pod for a worker that has downloads.
 
-    :param node: if it is empty, the pod is scheduled where the worker could be.
-    :param is_small: request less CPU and memory than the worker, which a LimitRange may forbid.
+    :param node: the node to run on. If it is empty, the pod is scheduled on any node on which the worker could run.
+    :param is_small: request less CPU and memory than the worker does. A LimitRange may reject such small requests.
     """
     spec, user = workload.template["spec"], cache_user(job, workload.worker)
     downloads = [for_worker(each, spec, user) for each in storage.init_containers]
     downloads = [*map(with_small_resources, downloads)] if is_small else downloads
     mounted = {mount["name"] for download in downloads for mount in download["volumeMounts"]}
-    # A pod needs a container besides its init containers. Nothing depends on its result.
+    # A pod needs at least one regular container, so add one that exits at once. Its result is ignored.
     like = ("image", "imagePullPolicy", "securityContext", "resources")
     last = {"name": "done", "command": ["true"], **{name: downloads[0][name] for name in like if name in downloads[0]}}
     own_labels = {
@@ -64,7 +65,7 @@ def download_pod(
 
 
 def node_constraints(pod_spec: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the fields of a pod spec that restrict its node regardless of other pods."""
+    """Return the fields of a pod spec that restrict the choice of node: `nodeSelector` and the node affinity."""
     match pod_spec:
         case {"affinity": {"nodeAffinity": affinity}} if affinity:
             constraints = {"affinity": {"nodeAffinity": affinity}}
@@ -74,12 +75,12 @@ def node_constraints(pod_spec: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def is_download_pod(pod: Object, kind: str) -> bool:
-    """Whether a pod of a job of this kind only downloads, and is not a worker."""
+    """Return whether a pod is a download pod rather than a worker. `kind` is the kind of the pod's job."""
     return labels.worker_of(pod.labels, kind)[0] == WORKER_TYPE
 
 
 def has_downloaded(pod: Object) -> bool:
-    """Whether all downloads of a pod have succeeded."""
+    """Return whether all downloads of a pod have succeeded."""
     conditions = (pod.get("status") or {}).get("conditions") or ()
     is_initialized = any((each.get("type"), each.get("status")) == ("Initialized", "True") for each in conditions)
     state = pod_state(pod)

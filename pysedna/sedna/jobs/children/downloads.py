@@ -1,8 +1,9 @@
-"""What all init containers that download have in common: what they may ask for, and what their failures mean. Pure.
+"""The security context, resources and failures of the init containers that download models and data. Does no I/O.
 
-A download asks for no more than the worker. It has the worker's user and restrictions, so whatever admits the worker
-also admits the download. It also has the worker's CPU and memory. An init container runs before the other containers,
-so these reserve nothing more on the node, and the pod keeps its QoS class and fits the same quotas and LimitRanges.
+A download container needs no more privileges or resources than the worker. It has the worker's user and security
+restrictions, so any policy that admits the worker also admits the download. It also has the worker's CPU and memory
+requests and limits. An init container runs before the other containers, so its requests reserve nothing extra on the
+node, and the pod keeps its QoS class and fits the same quotas and LimitRanges.
 """
 
 from __future__ import annotations
@@ -18,19 +19,22 @@ from pysedna.sedna.jobs.children.hub_downloads import FAILURES, is_hub_download,
 from pysedna.sedna.jobs.children.problems import DOWNLOAD_FAILED, Problem
 
 INITIALIZER = "storage-initializer"
-_NOBODY = 65532  # the user of our other images
+_NOBODY = 65532  # the user ID that our other images run as
 _INHERITED = ("runAsUser", "runAsGroup", "runAsNonRoot", "seccompProfile", "appArmorProfile", "seLinuxOptions")
 _SMALL = {"requests": {"cpu": "100m", "memory": "128Mi"}, "limits": {"cpu": "1", "memory": "1Gi"}}
 
 
 def is_download(container: Mapping[str, Any]) -> bool:
-    """Whether an init container, or its status, is one that the manager has added."""
+    """Return whether an init container, or its status, belongs to a download that the manager has added."""
     return container.get("name") == INITIALIZER or is_hub_download(container)
 
 
 def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], worker: str) -> dict[str, Any]:
-    """Return an init container as it runs in the pod of a worker. For `worker`, see `with_hub_settings`."""
-    # Of several containers, a small sidecar might have too little memory for a download.
+    """Return a download container with the security context and the resources of the worker's main container.
+
+    For the parameter `worker`, see `with_hub_settings`.
+    """
+    # Copy from the container with the highest memory limit. A sidecar's limit might be too low for a download.
     main = max(
         pod_spec["containers"], key=lambda container: _amount(_field(container, "resources", "limits"), "memory")
     )
@@ -40,7 +44,8 @@ def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], worker: st
         context["capabilities"] = {"drop": dropped}
     effective = {**_field(pod_spec, "securityContext"), **context}
     if effective.get("runAsNonRoot") and effective.get("runAsUser") is None:
-        context["runAsUser"] = _NOBODY  # the worker's image names its user, but the images of downloads run as root
+        # The worker's image sets a non-root user, but the download images would run as root and be rejected.
+        context["runAsUser"] = _NOBODY
     resources = {
         part: amounts
         for part in _SMALL
@@ -53,7 +58,7 @@ def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], worker: st
 
 
 def with_small_resources(download: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a result of `for_worker` for a pod that has to fit on the node beside the old worker."""
+    """Reduce the resources of a container from `for_worker`, so that its pod fits on the node beside the old worker."""
     limits = _field(download, "resources", "limits")
     given = {"requests": {**limits, **_field(download, "resources", "requests")}, "limits": limits}
     resources = {
@@ -65,7 +70,7 @@ def with_small_resources(download: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def download_problem(pod: Object) -> Problem | None:
-    """Return why the last attempt of a download has failed, also while the next attempt runs; otherwise None."""
+    """Return why the last attempt of a download failed, even if a new attempt is running. Return None otherwise."""
     arguments = {init.get("name"): init.get("args") for init in (pod.get("spec") or {}).get("initContainers") or ()}
     for status in filter(is_download, (pod.get("status") or {}).get("initContainerStatuses") or ()):
         ended = _field(status, "state", "terminated") or _field(status, "lastState", "terminated")
@@ -80,14 +85,14 @@ def download_problem(pod: Object) -> Problem | None:
 
 
 def _field(value: Any, *path: str) -> Mapping[str, Any]:
-    """Return a nested mapping; empty if it is missing. A malformed one is left to the API server, which rejects it."""
+    """Return a nested mapping, or an empty mapping if it is missing or malformed (which the API server rejects)."""
     for name in path:
         value = value.get(name) if isinstance(value, Mapping) else None
     return value if isinstance(value, Mapping) else {}
 
 
 def _amount(amounts: Mapping[str, Any], name: str) -> float:
-    """Return a quantity as a number; infinity if it is missing or malformed."""
+    """Return a quantity as a number, or infinity if it is missing or malformed."""
     try:
         return float(exact_quantity(str(amounts[name])))
     except (KeyError, ValueError, ArithmeticError):

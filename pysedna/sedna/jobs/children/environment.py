@@ -1,8 +1,9 @@
 """The environment of a worker, as Sedna's worker library expects it.
 
-The user's variables come first, ours follow in a fixed order, so the same job always gives the same pod. If the user
-sets one of our variables, ours is used and the user's is left out; otherwise a worker could report under a wrong
-name. So names are unique within the list, which a strategic merge patch needs.
+The user's variables come first, and the manager's variables follow in a fixed order, so the same job always produces
+the same pod. If the user sets a variable that the manager also sets, the user's value is dropped. Otherwise a worker
+could report under a wrong name. Dropping it also keeps the names in the list unique, as a strategic merge patch
+requires.
 """
 
 from __future__ import annotations
@@ -27,7 +28,10 @@ def literal(text: str) -> str:
 
 
 def variables(values: Mapping[str, str | Mapping[str, Any]]) -> list[Variable]:
-    """Variables in the order of the mapping. A string reaches the worker as it is; a mapping becomes `valueFrom`."""
+    """Convert a mapping to an `env` list in the same order.
+
+    A string value reaches the worker unchanged. A value that is a mapping becomes `valueFrom`.
+    """
     return [
         {"name": name, "value": literal(value)} if isinstance(value, str) else {"name": name, "valueFrom": value}
         for name, value in values.items()
@@ -35,22 +39,22 @@ def variables(values: Mapping[str, str | Mapping[str, Any]]) -> list[Variable]:
 
 
 def kafka(supported: bool | None) -> dict[str, str]:
-    """The variable that lets a worker use Kafka. As in upstream, there is none if it shall not."""
+    """Return the variable that enables Kafka in a worker. As in Sedna, the variable is omitted if Kafka is disabled."""
     return {"KAFKA_ENABLED": "true"} if supported else {}
 
 
 def hard_example_mining(mining: HardExampleMining) -> dict[str, str]:
-    """The variables that say how a worker detects hard examples."""
+    """Return the variables that say how a worker detects hard examples."""
     parameters = [{"key": pair.key, "value": pair.value} for pair in mining.parameters or ()]
     return {"HEM_NAME": mining.name, "HEM_PARAMETERS": msgspec.json.encode(parameters).decode()}
 
 
 def secret_variable(name: str, *, secret: str, key: str) -> Variable:
-    """A variable whose value the kubelet reads from a Secret."""
+    """Return a variable whose value the kubelet reads from a Secret."""
     return {"name": name, "valueFrom": {"secretKeyRef": {"name": secret, "key": key}}}
 
 
 def merge_variables(user: Iterable[Mapping[str, Any]], ours: Sequence[Variable]) -> list[dict[str, Any]]:
-    """The user's variables without those that are ours, then ours."""
+    """Return the user's variables followed by `ours`. A user's variable is dropped if its name is also in `ours`."""
     names = {variable["name"] for variable in ours}
     return [dict(variable) for variable in user if variable.get("name") not in names] + list(ours)

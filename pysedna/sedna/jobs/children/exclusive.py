@@ -1,7 +1,7 @@
-"""Whether a new pod can run beside the one that it replaces. Pure.
+"""Decides whether a new pod can run at the same time as the pod that it replaces. Does no I/O.
 
-A rolling update stops the old pod when the new one is available. If the old pod has something that the new one needs,
-that never happens, so such a Deployment gets the strategy Recreate.
+A rolling update stops the old pod when the new pod is available. If the old pod holds something that the new pod needs,
+the new pod never becomes available. Such a Deployment therefore gets the strategy Recreate.
 """
 
 from __future__ import annotations
@@ -12,14 +12,18 @@ from typing import Any
 from informers import LabelSelector, Object
 
 _SHARED_RESOURCES = ("cpu", "memory", "ephemeral-storage")
-# Any other volume may be a disk that only one pod or node can attach. The manager does not read the mode of a claim.
+# Volume types that two pods can use at once. Any other type may be a disk that only one pod or node can attach.
+# That includes every PersistentVolumeClaim, because the manager does not read the access modes of a claim.
 _SHARED_VOLUMES = {
     *("configMap", "csi", "downwardAPI", "emptyDir", "ephemeral", "hostPath", "image", "nfs", "projected", "secret")
 }
 
 
 def holds_exclusively(spec: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
-    """Whether a pod with this spec and these labels has ports of its node, devices or disks, or avoids its own kind."""
+    """Return whether a pod with this spec and these labels may prevent its replacement from starting.
+
+    That is the case if the pod uses host ports, devices or disks, or has a required anti-affinity to its own labels.
+    """
     match spec:
         case {"hostNetwork": True} | {"resourceClaims": [_, *_]}:
             return True
@@ -35,15 +39,18 @@ def holds_exclusively(spec: Mapping[str, Any], labels: Mapping[str, str]) -> boo
 
 
 def lacks_room(pod: Object) -> bool:
-    """Whether a pod is pinned to a node that is too full for it. Only the kubelet or the scheduler can tell."""
+    """Return whether the kubelet or the scheduler reports that the node to which a pod is pinned is too full."""
     status, selector = pod.get("status") or {}, pod["spec"].get("nodeSelector") or {}
-    refusals = [str(condition.get("message")) for condition in status.get("conditions") or ()]
-    is_unschedulable = "kubernetes.io/hostname" in selector and any("Insufficient" in text for text in refusals)
+    rejections = [str(condition.get("message")) for condition in status.get("conditions") or ()]
+    is_unschedulable = "kubernetes.io/hostname" in selector and any("Insufficient" in text for text in rejections)
     return is_unschedulable or str(status.get("reason")).startswith("OutOf")  # such as OutOfmemory
 
 
 def _has_device(container: Mapping[str, Any]) -> bool:
-    """Extended resources, such as GPUs, and huge pages cannot be overcommitted, so they always have a limit."""
+    """Return whether a container uses an extended resource, such as a GPU, or huge pages.
+
+    These resources cannot be overcommitted, so a container that uses them always sets a limit.
+    """
     match container:
         case {"resources": {"limits": {**limits}}}:
             return any(name not in _SHARED_RESOURCES and str(amount) != "0" for name, amount in limits.items())
@@ -53,11 +60,11 @@ def _has_device(container: Mapping[str, Any]) -> bool:
 def _selects(term: Any, labels: Mapping[str, str]) -> bool:
     try:
         return LabelSelector.from_dict(term["labelSelector"]).matches(labels)
-    except (AttributeError, KeyError, TypeError, ValueError):  # it selects nothing, or the API server rejects it
+    except (AttributeError, KeyError, TypeError, ValueError):  # the selector is missing or malformed
         return False
 
 
 def _items(fields: Mapping[str, Any], name: str) -> list[Mapping[str, Any]]:
-    """The items of a list. A malformed one is left to the API server, which rejects it."""
+    """Return the mappings in a list field. Malformed values are skipped, because the API server rejects them."""
     items = fields.get(name)
     return [item for item in items if isinstance(item, Mapping)] if isinstance(items, list) else []

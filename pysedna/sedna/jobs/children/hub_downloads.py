@@ -1,7 +1,8 @@
-"""The init containers that run `pysedna.sedna.hub` for `hf://` URLs, and what their statuses say.
+"""Builds the init containers that run `pysedna.sedna.hub` for `hf://` URLs, and interprets their statuses.
 
-Each model has its own container, which alone gets the token and mounts the cache. The cache is a directory of the node,
-one per namespace. It lies in a system directory, so a template cannot name the cache of another namespace.
+Each model has its own init container. Only that container gets the token and mounts the cache. The cache is a directory
+on the node, and each namespace has its own. The caches are below a system directory that pod templates may not mount,
+so a template cannot mount the cache of another namespace.
 """
 
 from __future__ import annotations
@@ -49,7 +50,7 @@ FAILURES: Mapping[int, Problem] = {
 
 @dataclass(frozen=True, slots=True)
 class HubDownloads:
-    """The image that downloads, and the namespace whose cache it uses. Without a namespace, no cache is shared."""
+    """The download image, and the namespace whose node cache is used. Without a namespace, pods share no cache."""
 
     image: str = HUB_IMAGE
     namespace: str | None = None
@@ -60,7 +61,10 @@ class HubDownloads:
         return [{"name": CACHE_MOUNT["name"], "hostPath": source}] if self.namespace else []
 
     def container(self, index: int, url: str, format: str, directory: str, secret: str | None) -> dict[str, Any]:
-        """Return the init container that puts a model into `directory`, without what all downloads have in common."""
+        """Return the init container that downloads a model into `directory`.
+
+        The caller adds the fields that all download containers have in common.
+        """
         name, root = f"{CONTAINER_PREFIX}{index}", "/" + directory.split("/")[1]
         cache, report = CACHE_MOUNT["mountPath"] if self.namespace else f"{root}/.cache", f"{root}/.{name}"
         return {
@@ -76,19 +80,20 @@ class HubDownloads:
 
 
 def is_hub_download(container: Mapping[str, Any]) -> bool:
-    """Whether a container, or the status of a container, is one of ours that downloads from a hub."""
+    """Return whether a container, or its status, belongs to a hub download that the manager has added."""
     return str(container.get("name")).startswith(CONTAINER_PREFIX)
 
 
 def uses_node_cache(pod_spec: Mapping[str, Any]) -> bool:
-    """Whether a pod mounts the cache of its node."""
+    """Return whether a pod mounts the cache of its node."""
     return any(volume.get("name") == CACHE_MOUNT["name"] for volume in pod_spec.get("volumes") or ())
 
 
 def with_hub_settings(download: dict[str, Any], containers: Sequence[Mapping[str, Any]], worker: str) -> dict[str, Any]:
-    """Return a hub's init container with the variables of the worker's `containers` that say how to reach the hub.
+    """Return a hub download container with the endpoint, certificate and proxy variables of the worker's `containers`.
 
-    :param worker: the same for all pods of the worker. The cache keeps the latest revision for each worker.
+    :param worker: a name that is the same for all pods of the worker. The cache keeps the latest revision of the model
+        for each such name.
     """
     given = {variable.get("name"): variable for container in containers for variable in container.get("env") or ()}
     settings = [variable for name, variable in given.items() if _SETTINGS.fullmatch(str(name))]
@@ -98,16 +103,17 @@ def with_hub_settings(download: dict[str, Any], containers: Sequence[Mapping[str
 
 
 def downloaded_commits(pod: Object) -> dict[str, Report]:
-    """Return for each `hf://` URL that a pod has downloaded which commit the pod has got."""
+    """Return the commit that a pod has downloaded for each of its `hf://` URLs."""
     containers = (pod.get("spec") or {}).get("initContainers") or ()
     urls = {container.get("name"): container["args"][0] for container in containers if container.get("args")}
     return {urls[name]: report for name, report in _reports(pod).items() if name in urls}
 
 
 def has_other_commit(pod: Object, manifest: Mapping[str, Any]) -> bool:
-    """Whether a pod has downloaded another commit than the one that the URL in the desired manifest names.
+    """Return whether a pod has downloaded a different commit than the URL in its desired manifest specifies.
 
-    The first pods of a run ask the hub on their own, so a branch can move between two of them.
+    The first pods of a run each resolve the branch themselves, so they get different commits if the branch moves in
+    the meantime.
     """
     reports = _reports(pod)
     return any(

@@ -1,4 +1,4 @@
-"""A job as its controller sees it: the object, the decoded spec with its limits, and the plain status.
+"""A job as its controller sees it: the stored object, the decoded spec with its limits, and the undecoded status.
 
 The status is not decoded, because other writers (local controllers, older managers) may put anything there.
 """
@@ -17,7 +17,7 @@ from pysedna.sedna.api.common import Base
 from pysedna.sedna.jobs.children.problems import INVALID_SPEC, Problem
 
 S = TypeVar("S", bound=Base)
-RETRIES = 6  # the default of Kubernetes
+RETRIES = 6  # the default backoffLimit of a Kubernetes Job
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +42,7 @@ class Job(Generic[S]):
 
 
 def read_job(obj: Object, spec: type[S]) -> Job[S] | Problem:
-    """Decode a stored job. The problem of an invalid spec names the field."""
+    """Decode a stored job. If the spec is invalid, return a Problem that names the invalid field."""
     body = obj.to_dict()
     try:
         decoded = msgspec.convert(body.get("spec"), spec)
@@ -63,13 +63,13 @@ def read_job(obj: Object, spec: type[S]) -> Job[S] | Problem:
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """The limits of a job. None means: no limit.
+    """The limits of a job. A value of None means that there is no limit.
 
-    - `parallelism`: how many pods run at the same time
-    - `retries`: how often pods may fail and containers may restart. With None, the first pod that fails ends the job,
-      and containers restart without end
-    - `deadline_seconds`: after this time, the job has failed
-    - `ttl_seconds`: for how many seconds the job is kept after it has finished
+    - `parallelism`: how many pods may run at the same time.
+    - `retries`: how often pods may fail and containers may restart. With None, the job fails as soon as a pod fails,
+      but containers may restart any number of times.
+    - `deadline_seconds`: the job fails if it runs longer than this.
+    - `ttl_seconds`: for how many seconds the job is kept after it has finished.
     """
 
     parallelism: int | None = None
@@ -79,7 +79,7 @@ class Limits:
 
 
 def limits_of(spec: Base) -> Limits:
-    """The limits in the spec of a job."""
+    """Return the limits that the spec of a job sets."""
     if not isinstance(spec, JobWorker):
         return Limits()
     return Limits(
@@ -91,7 +91,7 @@ def limits_of(spec: Base) -> Limits:
 
 
 def completions(spec: JobWorker) -> int:
-    """How many workers have to succeed: without `completions`, as many as run at the same time.
+    """Return how many workers have to succeed: `completions` if it is set, otherwise `parallelism`, otherwise 1.
 
     :param spec: a spec with the fields of a `batch/v1` JobSpec.
     """

@@ -1,14 +1,15 @@
 """The metadata of children: labels, the spec hash and annotations.
 
-The labels with the job's name and uid and the worker's type are upstream's; they select the pods of a worker. Added are
-the hash of the spec parts that shape the child (see `spec_hash`) and the generation of the job for which it was made.
+The labels with the job's name, the job's UID and the worker's type are the same as in upstream Sedna. They select the
+pods of a worker. We add the *spec hash*, which is a hash of the parts of the spec that determine the child (see
+`spec_hash`). We also record the generation of the job for which the child was created.
 
-Labels do not decide about ownership, the controller reference does. Pods with the name of the job and another uid may
-still run for an earlier job of that name. They are waited for and never changed.
+Ownership is determined by the controller reference, not by labels. A pod whose labels have the job's name but another
+UID may still be running for an earlier job of the same name. The controller waits for such pods and never changes them.
 
-The spec hash is taken from canonical JSON with defaults filled in: the order of fields, a null and a default that is
-written out make no difference. Labels and status of the job do not count, so they replace no worker. For Models, see
-`pysedna.sedna.jobs.reconcile.inputs`.
+The spec hash is computed from canonical JSON with defaults filled in. It does not change when fields are reordered, set
+to null, or explicitly set to their defaults. The labels and the status of the job are not hashed, so changing them does
+not replace any worker. For the effect of Models on the hash, see `pysedna.sedna.jobs.reconcile.inputs`.
 """
 
 from __future__ import annotations
@@ -27,41 +28,41 @@ ROLL = f"{GROUP}/roll"
 ADOPTED = f"{GROUP}/adopted-spec-hash"
 INPUTS = f"{GROUP}/inputs"
 APP = "app.sedna.io"
-HASH_LENGTH = 16  # hex digits; fits a label
+HASH_LENGTH = 16  # hex digits, few enough to fit in a label value
 
 
 def prefix(kind: str) -> str:
-    """The prefix of the label keys for the children of a kind."""
+    """Return the prefix of the label keys on the children of this kind of job."""
     return f"{kind.lower()}.{GROUP}/"
 
 
 def name_label(kind: str) -> str:
-    """The key of the label with the job's name."""
+    """Return the key of the label that holds the job's name."""
     return prefix(kind) + "name"
 
 
 def uid_label(kind: str) -> str:
-    """The key of the label with the job's uid."""
+    """Return the key of the label that holds the job's UID."""
     return prefix(kind) + "uid"
 
 
 def type_label(kind: str) -> str:
-    """The key of the label with the worker's type."""
+    """Return the key of the label that holds the worker's type."""
     return prefix(kind) + "worker-type"
 
 
 def hash_label(kind: str) -> str:
-    """The key of the label with the spec hash."""
+    """Return the key of the label that holds the spec hash."""
     return prefix(kind) + "spec-hash"
 
 
 def index_label(kind: str) -> str:
-    """The key of the label with the worker's index."""
+    """Return the key of the label that holds the worker's index."""
     return prefix(kind) + "worker-index"
 
 
 def selector(job: Job[Any], worker_type: str, index: int | None = None) -> dict[str, str]:
-    """The labels that select the pods of one worker type, or of one worker of that type."""
+    """Return the labels that select the pods of one worker type or, with `index`, of one worker of that type."""
     return {
         name_label(job.kind): job.name,
         uid_label(job.kind): job.uid,
@@ -71,19 +72,19 @@ def selector(job: Job[Any], worker_type: str, index: int | None = None) -> dict[
 
 
 def worker_of(child_labels: Mapping[str, str], kind: str) -> tuple[str | None, str | None]:
-    """The type and index of the worker that a child belongs to."""
+    """Return the type and index of the worker that a child belongs to."""
     return child_labels.get(type_label(kind)), child_labels.get(index_label(kind))
 
 
 def is_selected(child: Object, job: Job[Any], worker_type: str) -> bool:
-    """Whether a child carries the labels that select the pods of that worker type."""
+    """Return whether a child has the labels that select the pods of this worker type."""
     return all(child.labels.get(key) == value for key, value in selector(job, worker_type).items())
 
 
 def metadata(
     job: Job[Any], name: str, own_labels: Mapping[str, str], annotations: Mapping[str, str] | None = None
 ) -> dict[str, Any]:
-    """The metadata of a pod or Deployment. An annotation says for which generation of the job it was made."""
+    """Return the metadata of a pod or Deployment, including an annotation with the job's current generation."""
     return {
         "name": name,
         "namespace": job.namespace,
@@ -93,12 +94,12 @@ def metadata(
 
 
 def spec_hash_of(child: Object, kind: str) -> str:
-    """The spec hash that a child was made with; empty if it has none."""
+    """Return the spec hash with which a child was created, or an empty string if it has none."""
     return _text(child.labels, hash_label(kind))
 
 
 def generation_of(child: Object) -> int:
-    """The generation for which a child was made; 0 if the annotation is missing or invalid."""
+    """Return the job generation for which a child was created, or 0 if the annotation is missing or invalid."""
     text = _text(child.annotations, GENERATION)
     return int(text) if text.isdecimal() and len(text) < 20 else 0
 
@@ -109,7 +110,7 @@ def _text(mapping: Mapping[str, str], key: str) -> str:
 
 
 def spec_hash(parts: Any) -> str:
-    """The hash of plain JSON data as hex digits. Equal data give equal hashes on every machine and Python version."""
+    """Return the hash of plain JSON data as hex digits. The hash is the same on every machine and Python version."""
     text = json.dumps(_canonical(parts), sort_keys=True, separators=(",", ":"), ensure_ascii=True)
     return hashlib.sha256(text.encode()).hexdigest()[:HASH_LENGTH]
 

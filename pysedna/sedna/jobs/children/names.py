@@ -1,7 +1,8 @@
-"""The names of children. A name follows from the job's name, the worker's type and its index.
+"""The names of children. Each name is derived from the job's name, the worker's type and the worker's index.
 
-So a worker cannot exist twice, even if two managers act at once: the API server answers AlreadyExists. The prefixes are
-those of upstream (`<job>-<worker type>-`, `<service>-deployment-<worker type>`).
+Because the names are deterministic, a worker cannot be created twice, even if two managers act at once: the API server
+answers the second request with AlreadyExists. The prefixes are the same as in upstream Sedna (`<job>-<worker type>-`,
+`<service>-deployment-<worker type>`).
 """
 
 from __future__ import annotations
@@ -11,64 +12,64 @@ from collections.abc import Iterable
 
 from pysedna.sedna.jobs.children.problems import INVALID_NAME, NAME_TOO_LONG, Problem
 
-LABEL_LIMIT = 63  # of a label value, and of the name of a Service
+LABEL_LIMIT = 63  # the maximum length of a label value and of a Service name
 _SERVICE = re.compile(r"[a-z]([-a-z0-9]*[a-z0-9])?")
 
 
 def pod_name(job: str, worker_type: str, index: int, attempt: int = 0) -> str:
-    """The pod of one worker of a job. `attempt` counts the pods of this worker that have failed."""
+    """Return the name of a worker's pod. `attempt` is the number of this worker's pods that have failed before."""
     return f"{job}-{worker_type}-{index}" + (f"-{attempt}" if attempt else "")
 
 
 def attempt_of(pod: str, first: str) -> int:
-    """The attempt in the name of a pod. `first` is the name of the first pod of the same worker."""
+    """Return the attempt number in the name of a pod. `first` is the name of the first pod of the same worker."""
     attempt = pod.removeprefix(f"{first}-")
     return int(attempt) if attempt.isdecimal() else 0
 
 
 def deployment_name(service: str, worker_type: str, index: int | None = None) -> str:
-    """The Deployment of one worker of a service.
+    """Return the name of the Deployment that runs one worker of a service.
 
-    Upstream has bare pods for workers with an index. Their Deployments are named so that the names of the pods begin as
-    there.
+    Upstream Sedna runs workers that have an index as bare pods. We name their Deployments so that the pod names have
+    the same prefix as in upstream Sedna.
     """
     return f"{service}-deployment-{worker_type}" if index is None else f"{service}-{worker_type}-{index}"
 
 
 def autoscaler_name(deployment: str) -> str:
-    """The HorizontalPodAutoscaler of a Deployment."""
+    """Return the name of the HorizontalPodAutoscaler of a Deployment."""
     return f"hpa-{deployment}"
 
 
 def service_name(job: str, worker_type: str) -> str:
-    """The Service in front of a worker."""
+    """Return the name of the Service in front of a worker."""
     return f"{job}-{worker_type}"
 
 
 def service_host(name: str, namespace: str) -> str:
-    """The host name of a Service, without the cluster domain, so that EdgeMesh resolves it too."""
+    """Return the host name of a Service. The cluster domain is omitted, so that EdgeMesh can resolve the name too."""
     return f"{name}.{namespace}"
 
 
 def service_address(job: str, namespace: str, worker_type: str, port: int) -> str:
-    """Host and port of the Service in front of a worker."""
+    """Return the `host:port` of the Service in front of a worker."""
     return f"{service_host(service_name(job, worker_type), namespace)}:{port}"
 
 
 def app_label(service: str, worker_type: str) -> str:
-    """The value of the label `app.sedna.io` on a Deployment. Upstream capitalizes two of the worker types."""
+    """Return the value of a Deployment's label `app.sedna.io`. As in Sedna, "cloud" and "edge" are capitalized."""
     return f"{service}-{worker_type.capitalize() if worker_type in ('cloud', 'edge') else worker_type}-svc"
 
 
 def worker_name(prefix: str, job: str, index: int | None = None) -> str:
-    """The variable WORKER_NAME. A replacement has the name of the worker that it replaces."""
+    """Return the value of the variable WORKER_NAME. The value stays the same when the worker is replaced."""
     return f"{prefix}-{job}" if index is None else f"{prefix}-{job}-{index}"
 
 
 def check_names(job: str, *, services: Iterable[str], labels: Iterable[str]) -> Problem | None:
-    """The problem of a job's name from which Kubernetes accepts no names of Services or label values.
+    """Return a problem if the job's name would lead to an invalid Service name or label value.
 
-    `services` and `labels` are such names and values; each contains the name of the job.
+    `services` and `labels` are the Service names and label values to check. Each of them contains the name of the job.
     """
     for what, values in (("Service name", services), ("label value", labels)):
         for value in values:

@@ -1,7 +1,7 @@
 """What the status of a pod says about its worker: whether it runs or has ended, and what keeps it from running.
 
 The phase of a pod that is being deleted is ignored: its containers are being stopped, and the kubelet may report them
-as failed or as succeeded. For the same reason, a pod that the kubelet has stopped has failed whatever its exit codes.
+as failed or as succeeded. Likewise, a pod that the kubelet has stopped counts as failed, whatever its exit codes are.
 See https://kubernetes.io/docs/concepts/workloads/pods/disruptions/#pod-disruption-conditions.
 """
 
@@ -14,9 +14,9 @@ from informers.objects import container_statuses, disruption_of, find_problem
 from pysedna.sedna.jobs.children.downloads import download_problem
 from pysedna.sedna.jobs.children.problems import Problem
 
-# Reasons of the condition DisruptionTarget with which the control plane announces that it deletes a pod.
+# The control plane sets the condition DisruptionTarget with one of these reasons when it is about to delete a pod.
 _DELETIONS = ("DeletionByPodGC", "DeletionByTaintManager", "EvictionByEvictionAPI", "PreemptionByScheduler")
-# Values of status.reason of a pod that its kubelet has stopped. Not every kubelet sets the condition too.
+# A pod that its kubelet has stopped has one of these values in status.reason. Not all kubelets set DisruptionTarget.
 _TERMINATIONS = ("Evicted", "Preempting", "Terminated", "Shutdown", "NodeShutdown", "DeadlineExceeded")
 
 
@@ -34,7 +34,7 @@ _PHASES = {"Running": PodState.RUNNING, "Succeeded": PodState.SUCCEEDED, "Failed
 
 
 def pod_state(pod: Object) -> PodState:
-    """The state of a pod."""
+    """Return the state of a pod."""
     status = pod.get("status") or {}
     if pod.deletion_timestamp is not None:
         return PodState.STOPPING
@@ -48,20 +48,21 @@ def pod_state(pod: Object) -> PodState:
 
 
 def is_active(pod: Object) -> bool:
-    """Whether the pod has, or will have, a running worker."""
+    """Return whether the pod is running or waiting to run, and is not being deleted."""
     return pod_state(pod) in (PodState.WAITING, PodState.RUNNING)
 
 
 def may_run(pod: Object) -> bool:
-    """Whether containers of the pod run or may still start, until the kubelet reports the pod as succeeded or failed.
+    """Return whether containers of the pod may be running or may still start.
 
-    A Deployment with the strategy Recreate waits for the same.
+    That is the case until the kubelet reports the phase Succeeded or Failed. A Deployment with the strategy Recreate
+    uses the same test when it waits for its old pods.
     """
     return (pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")
 
 
 def pod_problem(pod: Object) -> Problem | None:
-    """What keeps an active pod from running; None if nothing is known to."""
+    """Return what keeps an active pod from running, or None if no problem is known."""
     if not is_active(pod):
         return None
     found = find_problem(pod)
@@ -69,9 +70,10 @@ def pod_problem(pod: Object) -> Problem | None:
 
 
 def pending_message(pod: Object) -> str:
-    """Why a pod has no containers yet, as one sentence; empty once a kubelet has accepted it.
+    """Return a sentence that says why a pod has no containers yet, or "" once a kubelet has accepted the pod.
 
-    A pod whose template names its node bypasses the scheduler, so no condition says that the node does not exist.
+    A pod with a `nodeName` in its template bypasses the scheduler. If that node does not exist, no pod condition says
+    so, which is why the message suggests checking the node.
     """
     status = pod.get("status") or {}
     if pod_state(pod) is not PodState.WAITING or status.get("startTime") or pod_problem(pod) is not None:
@@ -83,7 +85,7 @@ def pending_message(pod: Object) -> str:
 
 
 def lingering_message(pod: Object) -> str:
-    """Why an old pod that others wait for still exists, and what to do if it stays."""
+    """Return a message that says why an old pod still blocks new workers, and what to do if it does not go away."""
     where = f" on node {node_name(pod)}" if node_name(pod) else ""
     if pod.deletion_timestamp is not None:
         advice = f"kubectl delete pod {pod.name} --force, which discards its logs but does not stop its containers"
@@ -96,10 +98,10 @@ def lingering_message(pod: Object) -> str:
 
 
 def restarts(pod: Object) -> int:
-    """How often the containers of a pod have been started again."""
+    """Return the total number of restarts of a pod's containers."""
     return sum(int(container.get("restartCount") or 0) for container in container_statuses(pod.get("status") or {}))
 
 
 def node_name(pod: Object | None) -> str:
-    """The node that a pod is bound to; empty if there is none."""
+    """Return the name of the node that a pod is bound to, or an empty string if there is none."""
     return "" if pod is None else str((pod.get("spec") or {}).get("nodeName") or "")

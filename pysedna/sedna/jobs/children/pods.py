@@ -1,7 +1,7 @@
-"""From the pod template of a worker to its pod.
+"""Builds the pod of a worker from the worker's pod template.
 
-Everything in the user's template is kept. Added are our labels, the environment, storage, and defaults. The same job
-always gives the same pod. The results share parts with the template and must not be changed.
+Everything in the user's template is kept. We add our labels, environment variables, storage and defaults. The same job
+always produces the same pod. The returned manifests share nested objects with the template, so do not modify them.
 """
 
 from __future__ import annotations
@@ -16,16 +16,17 @@ from pysedna.sedna.jobs.children.environment import Variable, merge_variables
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.storage import Storage
 
-_KEEP = ("pysedna.io/keep", "helm.sh/resource-policy")  # such a pod would be neither replaced nor deleted with its job
+# These annotations are removed from pods. A pod that had one would be neither replaced nor deleted with its job.
+_KEEP = ("pysedna.io/keep", "helm.sh/resource-policy")
 
 
 def with_defaults(
     template: Mapping[str, Any], *, restart_policy: str | None = None, host_network: bool = False
 ) -> dict[str, Any]:
-    """The template with defaults in its pod spec.
+    """Return the template with defaults filled into its pod spec.
 
-    `restart_policy` is used when the template has none. `host_network` forces the host network. A pod on the host
-    network resolves the names of Services too, unless the template chooses a DNS policy.
+    `restart_policy` is used if the template sets no restart policy. `host_network` forces the host network. Unless the
+    template sets a DNS policy, a pod on the host network gets ClusterFirstWithHostNet, so that it can resolve Services.
     """
     spec = dict(template["spec"])
     if restart_policy is not None and not spec.get("restartPolicy"):
@@ -47,7 +48,7 @@ def pod_template(
 ) -> dict[str, Any]:
     """Return the template of a worker's pods: `template` (see `with_defaults`) with labels, environment and storage.
 
-    :param cache_user: under this name, the cache of a node keeps the worker's models.
+    :param cache_user: the name under which the node's cache keeps the worker's models.
     """
     metadata = template.get("metadata") or {}
     kept = {name: metadata[name] for name in ("annotations", "finalizers") if metadata.get(name)}
@@ -66,7 +67,7 @@ def pod_template(
 
 
 def bare_pod(job: Job[Any], name: str, template: Mapping[str, Any]) -> dict[str, Any]:
-    """A pod of this job made from a finished pod template."""
+    """Return the manifest of a pod of this job. `template` is a result of `pod_template`."""
     metadata = template["metadata"]
     annotations = {name: value for name, value in metadata.get("annotations", {}).items() if name not in _KEEP}
     return {
@@ -79,12 +80,12 @@ def bare_pod(job: Job[Any], name: str, template: Mapping[str, Any]) -> dict[str,
 
 def _container(container: Mapping[str, Any], environment: Sequence[Variable], storage: Storage) -> dict[str, Any]:
     result = dict(container)
-    # The API server drops empty lists, so the stored pod would differ.
+    # Do not set an empty `env`. The API server drops empty lists, so the stored pod would differ from the manifest.
     if env := merge_variables(container.get("env") or (), [*environment, *storage.environment]):
         result["env"] = env
     mounts = [*(container.get("volumeMounts") or ())]
     taken = {_path(mount) for mount in mounts}
-    # The API server refuses two mounts with the same path; the user's takes precedence.
+    # The API server rejects two mounts with the same path, so skip our mount if the user already has one there.
     mounts += [mount for mount in storage.mounts if _path(mount) not in taken]
     if mounts:
         result["volumeMounts"] = mounts

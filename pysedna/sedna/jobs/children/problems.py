@@ -1,6 +1,6 @@
-"""Why a job cannot have its workers: a reason for programs and a message for people.
+"""Problems that keep the workers of a job from running. Each has a reason for programs and a message for people.
 
-A problem is a result, not an exception. It becomes a condition and an event of the job.
+A problem is returned, not raised. It is reported as a condition and an event of the job.
 """
 
 from __future__ import annotations
@@ -41,14 +41,14 @@ AUTOSCALING_UNAVAILABLE = "AutoscalingUnavailable"
 
 @dataclass(frozen=True, slots=True)
 class Problem:
-    """`reason` is one of the words above; `message` says what is wrong and what to change."""
+    """`reason` is one of the constants above. `message` says what is wrong and what to change."""
 
     reason: str
     message: str
 
 
 def combine(results: Iterable[Problem | None]) -> Problem | None:
-    """Several problems as one: the first reason, every different message. None if there are none."""
+    """Merge problems into one that has the first reason and all distinct messages. Return None if there are none."""
     problems = [problem for problem in results if problem is not None]
     if not problems:
         return None
@@ -57,12 +57,12 @@ def combine(results: Iterable[Problem | None]) -> Problem | None:
 
 
 def of_failed_write(write: FailedWrite) -> Problem | None:
-    """What the status says about a write that has failed. A single failure of the server is not worth reporting."""
+    """Return the problem to report for a failed write, or None. A server error is reported only if it persists."""
     error = write.error
     if isinstance(error, OwnershipConflict):
         return Problem(NAME_TAKEN, str(error))
     if isinstance(error, ForbiddenError) and error.has_cause("NamespaceTerminating"):
-        return None  # the job is deleted with it
+        return None  # the job is about to be deleted with its namespace
     is_rejected = isinstance(error, ForbiddenError | InvalidError | BadRequestError)
     detail = error.message if isinstance(error, ApiError) else str(error)
     message = f"cannot {write.verb} {write.kind} {write.key.name}: {detail}"
@@ -70,6 +70,6 @@ def of_failed_write(write: FailedWrite) -> Problem | None:
 
 
 def no_autoscaling(names: Iterable[str]) -> Problem | None:
-    """The problem of autoscalers on a cluster that has none."""
+    """Return the problem to report for these autoscalers if the cluster does not serve autoscaling/v2."""
     detail = "the cluster does not serve autoscaling/v2; remove hpa"
     return combine(Problem(AUTOSCALING_UNAVAILABLE, f"cannot create {name}: {detail}") for name in names)

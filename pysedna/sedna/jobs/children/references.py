@@ -1,6 +1,7 @@
 """The Models, Datasets and Secrets that the workers of a job refer to by name.
 
-A look-up gives the object or a problem. A job that lacks an object waits until it is created.
+Looking up a reference returns either the object or a Problem. If an object is missing, the job waits until the object
+is created.
 """
 
 from __future__ import annotations
@@ -35,9 +36,9 @@ Annotations = Mapping[str, str]
 
 @dataclass(frozen=True, slots=True)
 class ResolvedReferences:
-    """What the inputs of a job can use: the referenced objects that exist, by name, and the manager's options.
+    """The referenced Models, Datasets and Secrets that exist, by name, and the manager's options for storage.
 
-    Of a Secret, only the annotations are known.
+    For a Secret, only the annotations are stored.
     """
 
     models: Mapping[str, Model | Problem] = field(default_factory=dict)
@@ -49,7 +50,10 @@ class ResolvedReferences:
 
 
 def references(inputs: Iterable[Input]) -> list[tuple[GroupVersionKind, str]]:
-    """Kind and name of each object that the inputs name, without the Secrets that Models and Datasets name."""
+    """Return the kind and name of each object that the inputs refer to directly.
+
+    The Secrets that Models and Datasets refer to are not included.
+    """
     named: dict[tuple[GroupVersionKind, str], None] = {}
     for input_ in inputs:
         for kind, name in ((MODEL, input_.model), (DATASET, input_.dataset), (SECRET, input_.secret)):
@@ -64,7 +68,7 @@ def resolve(
     host_paths: HostPaths,
     initializer_image: str = INITIALIZER_IMAGE,
 ) -> ResolvedReferences:
-    """Look up the objects that the inputs name, and the Secrets that those Models and Datasets name."""
+    """Look up the objects that the inputs refer to, and the Secrets that these Models and Datasets refer to."""
     models: dict[str, Model | Problem] = {}
     datasets: dict[str, Dataset | Problem] = {}
     secrets: dict[str, None] = {}
@@ -100,7 +104,7 @@ def read_dataset(obj: Object) -> Dataset | Problem:
 
 
 def storage_of(inputs: Sequence[Input], found: ResolvedReferences) -> Storage | Problem:
-    """What a pod needs for its inputs; all problems at once if some of them cannot be used."""
+    """Return the storage that a pod needs for its inputs, or one Problem that covers all unusable references."""
     sources = [_source(input_, found) for input_ in inputs]
     wrong = [source for source in sources if isinstance(source, Problem)]
     usable = [source for source in sources if not isinstance(source, Problem)]
@@ -108,13 +112,13 @@ def storage_of(inputs: Sequence[Input], found: ResolvedReferences) -> Storage | 
 
 
 def check_exist(inputs: Iterable[Input], found: ResolvedReferences) -> Problem | None:
-    """The Models and Datasets among the inputs that do not exist or are invalid."""
+    """Return a problem if any Model or Dataset among the inputs is missing or invalid."""
     objects = [_referent(input_, found) for input_ in inputs]
     return problems.combine([input_ for input_ in objects if isinstance(input_, Problem)])
 
 
 def _referent(input_: Input, found: ResolvedReferences) -> Model | Dataset | Problem | None:
-    """The Model or Dataset of an input."""
+    """Return the Model or Dataset that an input refers to."""
     if input_.model is not None:
         return found.models.get(input_.model) or Problem(problems.MODEL_NOT_FOUND, f'Model "{input_.model}" not found')
     if input_.dataset is not None:
@@ -124,7 +128,7 @@ def _referent(input_: Input, found: ResolvedReferences) -> Model | Dataset | Pro
 
 
 def _source(input_: Input, found: ResolvedReferences) -> StorageLocation | Problem:
-    """The URL of an input, with the credential if the URL needs one."""
+    """Return the location of an input, including the credential if its URL needs one."""
     url, secret = input_.url or "", input_.secret
     referenced = _referent(input_, found)
     if isinstance(referenced, Problem):

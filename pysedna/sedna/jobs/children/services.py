@@ -7,11 +7,11 @@ from typing import Any
 from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.job import Job
 
-PORT_NAME = "tcp-0"  # EdgeMesh needs `<protocol>-<suffix>`
+PORT_NAME = "tcp-0"  # EdgeMesh requires port names of the form `<protocol>-<suffix>`
 
 
 def service(job: Job[Any], worker_type: str, port: int) -> dict[str, Any]:
-    """The Service of the workers of one type. Its `type` is left to the user."""
+    """Return the Service for the workers of one type. `spec.type` is not set, so that the user can change it."""
     selector = labels.selector(job, worker_type)
     return {
         "apiVersion": "v1",

@@ -1,13 +1,13 @@
 """How a worker gets its models and data: host paths, downloads before it starts, and credentials.
 
-The meaning of URLs is upstream's. A URL without a scheme is a path of the node, mounted below `/home/data`. `s3`,
-`http` and `https` URLs are downloaded to `/downloads` by an init container, if asked for, and so are `hf` URLs,
-which upstream lacks. All others are passed to the worker.
+URLs have the same meaning as in upstream Sedna. A URL without a scheme is a path on the node, which is mounted below
+`/home/data`. If the input asks for a download, an init container downloads `s3`, `http` and `https` URLs to
+`/downloads`. The same goes for `hf` URLs, which upstream does not support. All other URLs are passed to the worker.
 
-Some things are safer than upstream. Only allowed host paths are mounted. A worker gets the directory around a path, as
-upstream, unless that is not allowed (`/model`) or the path ends with a slash; then it gets the path itself. Names of
-volumes have a hash of the path, so they are unique, and each path is mounted once. Keys stay in their Secret and do not
-appear in the pod spec.
+This module is safer than upstream in several ways. Only allowed host paths are mounted. As in upstream, a worker gets
+the parent directory of a path. But if that directory is not allowed (as for `/model`, whose parent is `/`), or if the
+path ends with a slash, only the path itself is mounted. Volume names contain a hash of the path, so they are unique,
+and each path is mounted once. S3 keys stay in their Secret and do not appear in the pod spec.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ class Credential:
     endpoint: str
 
     def environment(self) -> list[Variable]:
-        """The S3 variables of the worker library."""
+        """Return the S3 environment variables that Sedna's worker library reads."""
         return [
             *variables({"S3_ENDPOINT_URL": self.endpoint}),
             secret_variable("ACCESS_KEY_ID", secret=self.secret, key="ACCESS_KEY_ID"),
@@ -63,10 +63,12 @@ class Credential:
 
 @dataclass(frozen=True, slots=True)
 class StorageLocation:
-    """What a worker reads or writes: the URL, and the variable that tells the worker the location.
+    """A URL that a worker reads or writes, and the environment variable that tells the worker the location.
 
-    `download`: fetch it before the worker starts. `indirect`: the URL is an index file whose entries are fetched too.
-    `token_secret` and `format` are for an `hf` URL: the Secret with the token, and the format of the weights.
+    :param download: download the URL before the worker starts.
+    :param indirect: the URL points to an index file, and the files that the index lists are downloaded too.
+    :param token_secret: for an `hf` URL, the name of the Secret with the token.
+    :param format: for an `hf` URL, the format of the weights.
     """
 
     variable: str
@@ -80,7 +82,7 @@ class StorageLocation:
 
 @dataclass(frozen=True, slots=True)
 class Storage:
-    """What to add to a pod: to each container `mounts` and `environment`, to the pod `volumes` and init containers."""
+    """The volumes and init containers to add to a pod, and the mounts and variables to add to each container."""
 
     volumes: Sequence[dict[str, Any]] = ()
     mounts: Sequence[dict[str, Any]] = ()
@@ -90,10 +92,11 @@ class Storage:
 
 @dataclass(frozen=True, slots=True)
 class _Location:
-    """The location of one source.
+    """Where the worker finds the data of one StorageLocation, and how the data gets there.
 
-    `host_path`: what to mount, which may be a file unless `is_directory`. `fetch`: what to download, and where to.
-    `hub_directory`: where the files of a model from a hub are put.
+    :param host_path: the path on the node to mount. It may be a file unless `is_directory` is set.
+    :param fetch: the URL to download, and the destination.
+    :param hub_directory: the directory into which the files of a model from a hub are downloaded.
     """
 
     path: str
@@ -104,7 +107,7 @@ class _Location:
 
 
 def credential(secret: str, annotations: Mapping[str, str]) -> Credential | Problem:
-    """The credential in a Secret, whose annotations name the store."""
+    """Return the credential for a Secret. The annotations of the Secret give the address of the S3 store."""
     endpoint = annotations.get(ENDPOINT_ANNOTATION, "")
     if not endpoint:
         return Problem(
@@ -122,12 +125,12 @@ def credential(secret: str, annotations: Mapping[str, str]) -> Credential | Prob
 
 
 def needs_credential(url: str, *, indirect: bool = False) -> bool:
-    """Whether access to this URL may need keys."""
+    """Return whether access to this URL may need S3 keys."""
     return indirect or url.lower().startswith("s3://")
 
 
 def is_on_hub(url: str) -> bool:
-    """Whether this URL has the scheme of a Hugging Face hub."""
+    """Return whether this URL has the scheme of a Hugging Face hub."""
     return url.lower().startswith("hf:")
 
 
@@ -137,14 +140,18 @@ def storage(
     image: str = INITIALIZER_IMAGE,
     hub_downloads: HubDownloads = _DEFAULT_HUB,
 ) -> Storage | Problem:
-    """What a pod needs for these sources, or what is wrong with one of them. `image`: of the init container."""
+    """Return the storage that a pod needs for these sources, or a Problem if one of them is unusable.
+
+    :param image: the image of the init container that downloads.
+    """
     places: list[tuple[StorageLocation, _Location]] = []
     for source in sources:
         place = _locate(source, host_paths)
         if isinstance(place, Problem):
             return place
         if place.hub_directory and any(other.hub_directory == place.hub_directory for _, other in places):
-            place = _numbered(place, len(places))  # two Models can name different files of the same revision
+            # Two Models can select different files of the same revision, so each gets its own directory.
+            place = _numbered(place, len(places))
         places.append((source, place))
     inside = _credentials(source for source, place in places if place.fetch is None)
     if isinstance(inside, Problem):
@@ -211,7 +218,7 @@ def _downloader(container: Mapping[str, Any]) -> dict[str, Any]:
 def _locate(source: StorageLocation, host_paths: HostPaths) -> _Location | Problem:
     try:
         url = urlsplit(source.url)
-    except ValueError:  # its message may quote the password
+    except ValueError:  # do not report the exception's message, which may quote a password
         return _invalid(source, "has an invalid host, or special characters that are not percent-encoded")
     if ".." in url.path.split("/"):
         return _invalid(source, "must not contain '..'")
@@ -246,8 +253,8 @@ def _numbered(place: _Location, number: int) -> _Location:
 def _locate_on_host(source: StorageLocation, host_paths: HostPaths) -> _Location | Problem:
     if not source.url.startswith("/"):
         return _invalid(source, "must be an absolute path of the node or have a scheme")
-    if refusal := host_paths.check(source.url):
-        return Problem(HOST_PATH_FORBIDDEN, f"{source.variable}: {refusal}")
+    if rejection := host_paths.check(source.url):
+        return Problem(HOST_PATH_FORBIDDEN, f"{source.variable}: {rejection}")
     path = posixpath.normpath("/" + source.url.lstrip("/"))
     directory = path if source.url.endswith("/") else posixpath.dirname(path)
     is_directory = host_paths.check(directory) is None
@@ -260,7 +267,7 @@ def _locate_on_host(source: StorageLocation, host_paths: HostPaths) -> _Location
 
 
 def _download_path(url: SplitResult) -> str:
-    host = url.netloc.rpartition("@")[2]  # workers log this path
+    host = url.netloc.rpartition("@")[2]  # drop the user and password, because workers log this path
     return posixpath.normpath(f"{DOWNLOADS}/{host}{url.path}")
 
 
@@ -277,7 +284,10 @@ def _invalid(source: StorageLocation, why: str) -> Problem:
 
 
 def _credentials(sources: Iterable[StorageLocation]) -> list[Variable] | Problem:
-    """The keys for these sources. A container can have those of one store; of two Secrets for it, the first is used."""
+    """Return the variables with the S3 keys for these sources.
+
+    A container can hold the keys of only one store. If two Secrets are for the same store, the first Secret is used.
+    """
     chosen: Credential | None = None
     for source in sources:
         found = source.credential

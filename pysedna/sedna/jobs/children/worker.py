@@ -1,4 +1,4 @@
-"""What a kind of job says about its workers.
+"""The types with which a kind of job describes its workers.
 
 A kind lists the workers of a job once per reconcile. Everything else is computed from that list: names, manifests,
 references to Models and Datasets, checks, and in the end the status.
@@ -19,10 +19,11 @@ from pysedna.sedna.api import HorizontalPodAutoscaling
 class Input:
     """A Model, a Dataset or a URL that a worker reads or writes.
 
-    `variable` is the environment variable that tells the worker the location. Inputs with the same variable are listed
-    in it. `secret` names the Secret with the keys for the URL. A Model or Dataset has its own URL and Secret, which are
-    used unless `url` and `secret` are given. With `download`, the data is fetched before the worker starts; "index"
-    means that the URL is that of a file that lists what to fetch.
+    `variable` is the environment variable that tells the worker the location. If several inputs have the same variable,
+    its value lists all their locations. `secret` is the name of the Secret with the keys for the URL. A Model or
+    Dataset has its own URL and Secret, which are used unless `url` and `secret` are given. With `download`, the data is
+    downloaded before the worker starts. `download="index"` means that the URL points to a file that lists what to
+    download.
     """
 
     variable: str
@@ -38,22 +39,23 @@ class Input:
 class Worker:
     """One worker of a job.
 
-    :param type: part of its name and a label, such as "train".
+    :param type: the type of the worker, such as "train". It is used in the worker's name and in a label.
     :param template: the pod template of the spec, as the user wrote it.
-    :param environment: what Sedna's worker library expects, apart from the inputs.
-    :param inputs: the Models, Datasets and URLs that it reads or writes.
-    :param index: its number among the workers of its type, if there can be several.
-    :param replicas: the number of its pods in a service; with None, it belongs to the user or an autoscaler.
-    :param port: the worker listens there, and a Service leads to all workers of its type.
-    :param exclusive: the worker is stopped before its replacement starts, because the two would read the same camera.
-    :param at_edge: the same, and the local controller of its node receives the job.
+    :param environment: the variables that Sedna's worker library expects, except for the variables of the inputs.
+    :param inputs: the Models, Datasets and URLs that the worker reads or writes.
+    :param index: the worker's number among the workers of its type, if there can be several.
+    :param replicas: in a service, the number of pods of the worker. With None, the user or an autoscaler sets it.
+    :param port: the port on which the worker listens. If it is set, a Service is created for all workers of this type.
+    :param exclusive: stop the worker before its replacement starts, because the two would read the same camera.
+    :param at_edge: send the job to the local controller on the worker's node. This also has the effect of `exclusive`.
     :param host_network: use the network of the node, whatever the template says.
-    :param independent: its pod is not replaced when another worker of the job changes.
-    :param must_succeed: the job is complete when all workers with this mark have succeeded.
+    :param independent: do not replace this worker's pod when another worker of the job changes.
+    :param must_succeed: the job is complete when all workers that have this flag have succeeded.
     :param adoptable: a pod that Sedna's Global Manager has started for this worker may keep running.
-    :param shape: further parts of the spec that replace the worker when they change. The template and the inputs always
-        do. The environment does not, so a new release of the manager restarts no worker.
-    :param autoscaling: the limits of a HorizontalPodAutoscaler for its Deployment.
+    :param shape: additional parts of the spec whose change causes the worker to be replaced. A change of the template
+        or of the inputs always replaces the worker. A change of `environment` does not, so upgrading the manager
+        restarts no worker.
+    :param autoscaling: the limits of a HorizontalPodAutoscaler for the worker's Deployment.
     """
 
     type: str
@@ -74,5 +76,5 @@ class Worker:
 
 
 def inputs_of(workers: Iterable[Worker]) -> list[Input]:
-    """The inputs of all these workers."""
+    """Return the inputs of all these workers."""
     return [input_ for worker in workers for input_ in worker.inputs]

@@ -1,6 +1,6 @@
-"""From the workers of a job to its children: names, checks and manifests.
+"""Derives the children of a job from its workers: their names, their manifests, and checks that they can run.
 
-Jobs that run to completion have one pod per worker, services one Deployment per worker.
+A job that runs to completion has one pod per worker. A service has one Deployment per worker.
 """
 
 from __future__ import annotations
@@ -35,7 +35,8 @@ Children: TypeAlias = Mapping[GroupVersionKind, Mapping[str, Mapping[str, Any]]]
 class Workload:
     """The pod or Deployment that runs a worker.
 
-    `template` is the worker's template with defaults filled in. A live object with another `spec_hash` is out of date.
+    `template` is the worker's template with defaults filled in. A live object is out of date if its spec hash differs
+    from `spec_hash`.
     """
 
     kind: GroupVersionKind
@@ -45,7 +46,7 @@ class Workload:
     worker: Worker
 
     def is_recreated(self, job: Job[Any]) -> bool:
-        """Whether the old pod of a Deployment must stop before a new one starts."""
+        """Return whether the old pod of a Deployment must stop before a new pod starts."""
         if self.worker.at_edge or self.worker.exclusive:
             return True
         given = (self.template.get("metadata") or {}).get("labels") or {}
@@ -53,14 +54,14 @@ class Workload:
 
 
 def workload_name(job: Job[Any], worker: Worker, kind: GroupVersionKind) -> str:
-    """The name of the pod or Deployment that runs a worker. It never changes, so no worker can be created twice."""
+    """Return the name of a worker's pod or Deployment. The name never changes, so no worker can be created twice."""
     if kind == POD:
         return names.pod_name(job.name, worker.type, worker.index or 0)
     return names.deployment_name(job.name, worker.type, worker.index)
 
 
 def child_names(job: Job[Any], workers: Iterable[Worker], kind: GroupVersionKind) -> list[tuple[GroupVersionKind, str]]:
-    """Kind and name of each child that the job has or will have. `kind`: what runs a worker."""
+    """Return the kind and name of each child that the job has or will have. `kind` is Pod or Deployment."""
     result: list[tuple[GroupVersionKind, str]] = []
     for worker in workers:
         result.append((kind, workload_name(job, worker, kind)))
@@ -72,10 +73,10 @@ def child_names(job: Job[Any], workers: Iterable[Worker], kind: GroupVersionKind
 
 
 def workloads_of(job: Job[Any], workers: Iterable[Worker], kind: GroupVersionKind) -> list[Workload]:
-    """The pods or Deployments that run the workers.
+    """Return the pods or Deployments that run the workers.
 
-    Deployments have one hash each: a change of one worker does not restart the others. Pods share one hash, unless they
-    are independent: when a worker changes, all workers of the job are replaced.
+    Each Deployment has its own spec hash, so a change to one worker does not restart the other workers. Pods share one
+    spec hash, so a change to one worker replaces all of them. The pod of an `independent` worker has its own hash.
     """
     restart_policy = "OnFailure" if kind == POD else None
     templates = [
@@ -100,7 +101,7 @@ def workloads_of(job: Job[Any], workers: Iterable[Worker], kind: GroupVersionKin
 
 
 def check(job: Job[Any], workloads: Sequence[Workload]) -> Problem | None:
-    """Why these workloads can never run; None if nothing is known to prevent it."""
+    """Return why these workloads can never run, or None if no such problem is found."""
     parallelism = workloads[: limits_of(job.spec).parallelism]
     services = [
         names.service_name(job.name, workload.worker.type) for workload in workloads if workload.worker.port is not None
@@ -122,7 +123,7 @@ def check(job: Job[Any], workloads: Sequence[Workload]) -> Problem | None:
 
 
 def _check_restart_policy(workload: Workload) -> Problem | None:
-    """The problem of a worker that must succeed, but whose containers are restarted even after they have."""
+    """Return a problem if a worker must succeed, but its pod has the restart policy Always and so never finishes."""
     endless = workload.kind == POD and workload.template["spec"]["restartPolicy"] == "Always"
     if not (endless and workload.worker.must_succeed):
         return None
@@ -135,7 +136,7 @@ def _check_restart_policy(workload: Workload) -> Problem | None:
 def manifests(
     job: Job[Any], workloads: Iterable[Workload], found: ResolvedReferences
 ) -> tuple[Children, dict[str, Problem]]:
-    """The children of a job, and by name the workloads that cannot be created, with the reason."""
+    """Return the manifests of a job's children, and the problem of each workload that cannot be created, by name."""
     children: dict[GroupVersionKind, dict[str, Mapping[str, Any]]] = {
         SERVICE: {},
         DEPLOYMENT: {},
@@ -159,7 +160,7 @@ def manifests(
 
 
 def cache_user(job: Job[Any], worker: Worker) -> str:
-    """Return the name under which the cache of a node keeps the models of a worker. It outlasts edits of the job."""
+    """Return the name under which a node's cache keeps the models of a worker. Editing the job does not change it."""
     return f"{job.kind}/{job.name}/{worker.type}"
 
 

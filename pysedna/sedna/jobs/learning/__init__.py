@@ -1,1 +1,1 @@
-"""Incremental and lifelong learning in rounds: train, evaluate, deploy, and tell local controllers about it."""
+"""Runs incremental and lifelong learning in rounds (train, evaluate, deploy), and informs the local controllers."""

@@ -1,4 +1,4 @@
-"""Finds mistakes that make a local controller crash or wait forever, and says what to change. Pure."""
+"""Finds mistakes that would make a local controller crash or wait forever, and says what to change. Does no I/O."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ LearningSpec: TypeAlias = IncrementalLearningJobSpec | LifelongLearningJobSpec
 
 
 def check(job: Job[Any]) -> Problem | None:
-    """Find mistakes in the spec that its type cannot detect."""
+    """Find mistakes in the spec that decoding it does not detect."""
     spec: LearningSpec = job.spec
     output = spec.output_dir
     if not re.match(r"/+[^/]|s3://[^/]", output):
@@ -38,11 +38,12 @@ def check_references(job: Job[Any], workers: Sequence[Worker], found: ResolvedRe
     spec: LearningSpec = job.spec
     if problem := check_exist(inputs_of(workers), found):
         return problem
-    # The local controller reads and writes these itself, and it sees all files of its node.
+    # Check the host paths of all Models and Datasets, even if no worker mounts them. The local controller reads and
+    # writes these paths itself, and it has access to all files on its node.
     for kind, objects in (("Dataset", found.datasets), ("Model", found.models)):
         for name, obj in objects.items():
-            if not isinstance(obj, Problem) and (refusal := found.host_paths.check_url(obj.spec.url)):
-                return Problem(HOST_PATH_FORBIDDEN, f"{kind} {name}: {refusal}")
+            if not isinstance(obj, Problem) and (rejection := found.host_paths.check_url(obj.spec.url)):
+                return Problem(HOST_PATH_FORBIDDEN, f"{kind} {name}: {rejection}")
     dataset = found.datasets[spec.dataset.name]
     if isinstance(dataset, Problem):
         return dataset
@@ -56,7 +57,11 @@ def check_references(job: Job[Any], workers: Sequence[Worker], found: ResolvedRe
 
 
 def _check_locations(spec: LearningSpec, dataset: Dataset, found: ResolvedReferences) -> Problem | None:
-    """The local controller reads the Dataset with the Dataset's keys. It writes with the job's keys, also to Models."""
+    """Check that the local controller can read the Dataset and write to `outputDir` and the Models.
+
+    The local controller reads with the Dataset's credentials. It always writes with the job's credentials, even when
+    it writes to a Model.
+    """
     if obstacle := check_location(dataset.spec.url, dataset.spec.credential_name):
         return Problem(DATASET_INVALID, f"Dataset {spec.dataset.name}: {obstacle}")
     targets = {"outputDir": spec.output_dir}
@@ -69,7 +74,7 @@ def _check_locations(spec: LearningSpec, dataset: Dataset, found: ResolvedRefere
                 targets[field] = model.spec.url
     for field, url in targets.items():
         if url.lower().startswith(("http://", "https://")):
-            continue  # workers can read such a Model, and only a deployment fails
+            continue  # allowed, because workers can read a Model over HTTP; only deploying a new model there fails
         if obstacle := check_location(url, spec.credential_name):
             return _invalid(field, obstacle)
         if url.startswith("/") and PurePosixPath(url).is_relative_to(dataset.spec.url):
@@ -78,10 +83,11 @@ def _check_locations(spec: LearningSpec, dataset: Dataset, found: ResolvedRefere
 
 
 def check_upload(job: Job[Any], found: ResolvedReferences) -> Problem | None:
-    """Why a waiting job will not train: Sedna's local controller cleans the URL of these samples like a path.
+    """Return a problem if the job will never start training because of a bug in Sedna's local controller.
 
-    The upload to `s3:/bucket` then fails without a report. The node still gets the job, because a local controller
-    without this fault can run it.
+    The bug affects a txt Dataset on the node's disk in a job whose `outputDir` is in S3. The local controller
+    normalizes the upload URL of the samples as if it were a path, which turns `s3://bucket` into `s3:/bucket`. The
+    upload then fails without a report. The job is still sent to the node, because a fixed local controller can run it.
     """
     spec: LearningSpec = job.spec
     dataset = found.datasets.get(spec.dataset.name)
@@ -98,7 +104,7 @@ def check_upload(job: Job[Any], found: ResolvedReferences) -> Problem | None:
 
 
 def check_results(job: Job[Any], found: ResolvedReferences) -> str:
-    """Why a result of this round cannot be used; empty if all can.
+    """Return why a result of this round cannot be used, or an empty string if all results are usable.
 
     Earlier results are checked again in each later state, because another manager may have accepted them.
     """
@@ -137,13 +143,16 @@ def _unfit_result(job: Job[Any], stage: str, found: ResolvedReferences) -> str:
 
 
 def _runs_on(model: Mapping[str, Any], devices: Sequence[str]) -> bool:
-    """The local controller compares devices only if the trained model names exactly one."""
+    """Return whether a trained model suits one of the devices.
+
+    Like the local controller, we compare devices only if the trained model lists exactly one device.
+    """
     named = model_reference(model).get(stages.DEVICES, ())
     return len(named) != 1 or named[0] in devices
 
 
 def _unfit_metrics(models: Sequence[Mapping[str, Any]], trigger: str) -> str:
-    """The local controller compares the score of the new model with that of the deployed one."""
+    """Return why the local controller could not compare the scores of the new and the deployed model, or ""."""
     if len(models) != 2:
         return f"the eval worker must report the new and the deployed model, but reported {len(models)} models"
     for role, model in zip(("new", "deployed"), models, strict=True):

@@ -1,10 +1,11 @@
 """Tells local controllers about learning jobs, and notices when they do not answer.
 
 The local controller on the node of the Dataset starts the stages. It gets the job with its Dataset and its Models. The
-local controllers on the nodes of other workers only relay reports.
+local controllers on the nodes of other workers only relay reports. To *claim* an object for a node means to tell the
+EdgeSink that the node must have the object.
 
-The time for an answer runs only while an answer could arrive: the node is connected and knows the job, and the manager
-is running and reaches the API server. After any interruption it starts again.
+The timeout for an answer runs only while an answer could arrive: the node is connected and has received the job, and
+the manager is running and can reach the API server. After any interruption, the timeout starts again from zero.
 """
 
 from __future__ import annotations
@@ -41,15 +42,15 @@ from pysedna.sedna.jobs.reconcile.controller import add_job_controller
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 from pysedna.sedna.jobs.reconcile.watches import ByJob, watches_of
 
-ANSWER_SECONDS = 90.0  # a local controller answers within 10 s, after a replay within 35 s
-HOT_UPDATE_SECONDS = 600.0  # for an inference worker to load a new model, after it has noticed it
-RESULT_SECONDS = 60.0  # for the result of a worker that has succeeded
-CHECK_SECONDS = 15.0  # between two checks for an answer; a gap of twice as much means that the manager was away
+ANSWER_SECONDS = 90.0  # a local controller answers within 10 s, or within 35 s after a replay (see `edge.learning`)
+HOT_UPDATE_SECONDS = 600.0  # the time for an inference worker to load a new model, after it has noticed the model
+RESULT_SECONDS = 60.0  # the time for the result to arrive after a worker has succeeded
+CHECK_SECONDS = 15.0  # the interval between checks for an answer; a gap twice as long counts as an interruption
 
 
 @dataclass(frozen=True, slots=True)
 class _ExpectedReport:
-    """What a node owes within `seconds`. `reason` and `omission` describe the failure if it does not come."""
+    """A report that a node must send within `seconds`. `reason` and `omission` describe the failure if it is late."""
 
     node: str
     seconds: float
@@ -59,7 +60,7 @@ class _ExpectedReport:
 
 @dataclass(frozen=True, slots=True)
 class _Timer:
-    """Since when the manager has waited for an answer without interruption, and when it last checked."""
+    """When the manager's uninterrupted wait for an answer started, and when the manager last checked for the answer."""
 
     expected: _ExpectedReport
     started: float
@@ -69,12 +70,12 @@ class _Timer:
 def add_learning_controllers(
     manager: Manager, kind: JobKind[Any], *, options: JobOptions | None, sink: EdgeSink | None
 ) -> Controller:
-    """Add the controller of a kind to a manager and, with a `sink`, the one that tells local controllers."""
+    """Add the job controller of a kind to a manager. With a `sink`, also add a controller that sends jobs to nodes."""
     controller = add_job_controller(manager, kind, options=options, sink=None)
-    manager.permit(MODEL, "patch", subresource="status")  # when a job deploys a new version
+    manager.permit(MODEL, "patch", subresource="status")  # to update the metrics when a job deploys a new model
     if sink is None:
         return controller
-    manager.permit(SECRET, "get")  # for the credentials of its stores
+    manager.permit(SECRET, "get")  # to read the S3 credentials that are sent to the nodes
     claims = LearningClaims(manager, kind, options if options is not None else JobOptions(), sink)
     manager.reconciler(
         kind.resource,
@@ -89,7 +90,7 @@ def add_learning_controllers(
 
 
 class LearningClaims:
-    """Claims what nodes need to know of the jobs of one kind."""
+    """Tells the EdgeSink which nodes need each learning job of one kind, and which Models and Datasets they need."""
 
     def __init__(self, manager: Manager, kind: JobKind[Any], options: JobOptions, sink: EdgeSink) -> None:
         self.options, self._kind, self._sink, self._clock = options, kind, sink, manager.clock
@@ -97,17 +98,18 @@ class LearningClaims:
         self._timers: dict[ObjectKey, _Timer] = {}
 
     def forget(self, key: ObjectKey) -> None:
-        """Let the nodes forget a job."""
+        """Withdraw a job from all nodes."""
         self._timers.pop(key, None)
         self._sink.claim(Key(self._kind.name.lower(), key.namespace, key.name), {})
 
     def reconcile(self, obj: dict[str, Any], context: Context, *, is_paused: bool = False) -> Result | None:
-        """State which nodes have to know a job, unless its state is about to change.
+        """Claim the job for the nodes that need it, unless the job's state is about to change.
 
-        A paused job is claimed too, so that its nodes keep knowing its state. But no edit is sent, and no time runs.
+        A paused job is claimed too, so that its nodes still know its state. But edits made during the pause are not
+        sent, and no timeout runs.
         """
         seen = Object.from_dict(obj)
-        timer = self._timers.pop(seen.key, None)  # it goes on only if this reconcile gets to the end
+        timer = self._timers.pop(seen.key, None)  # `_expect` puts the timer back, so any early return resets it
         if is_paused and obj["status"].get("observedGeneration") != seen.generation:
             return None
         job = read_job(seen, self._kind.spec)
@@ -117,22 +119,24 @@ class LearningClaims:
         if not job.conditions:
             return None
         workers = self._kind.workers(job, self.options)
-        find = functools.cache(functools.partial(self._find, context, job))  # once each: they may be deleted meanwhile
+        # Look up each object only once, because it may be deleted from the cache between two lookups.
+        find = functools.cache(functools.partial(self._find, context, job))
         found = resolve(inputs_of(workers), find, self.options.host_paths)
         if self._kind.check(job) or check_references(job, workers, found):
             self._sink.claim(Key.of(seen), {})
             return None
-        # A node must hear of a Ready that lasts: in Train/Waiting it would go on using up samples.
+        # Completed and Ready normally last only until the next reconcile, so they are not sent. But a Ready with a
+        # reason is blocked and must be sent. A node that still saw Train/Waiting would keep consuming samples.
         _, type = state(job.conditions)
         if type == stages.COMPLETED or (type == stages.READY and not job.conditions[-1].get("reason")):
             return None
         if not is_based_on(job.conditions, round_inputs(job, workers, found)) or check_results(job, found):
             return None
 
-        def wanted() -> Mapping[str, Iterable[EdgeObject]]:
-            return self._wanted(job, workers, context.client, find)
+        def desired() -> Mapping[str, Iterable[EdgeObject]]:
+            return self._desired(job, workers, context.client, find)
 
-        obstacle = claim_with_credentials(self._sink, seen, wanted, self._recorder)
+        obstacle = claim_with_credentials(self._sink, seen, desired, self._recorder)
         if is_paused:
             return None
         if obstacle is not None or job.conditions[-1].get("reason") == NOT_SENT:
@@ -144,30 +148,33 @@ class LearningClaims:
     def _find(self, context: Context, job: Job[Any], of: GroupVersionKind, name: str) -> Object | None:
         return context.lister(of).get(ObjectKey(job.namespace, name))
 
-    def _wanted(
+    def _desired(
         self,
         job: Job[Any],
         workers: Iterable[Worker],
         client: Client,
         find: Callable[[GroupVersionKind, str], Object | None],
     ) -> Mapping[str, Iterable[EdgeObject]]:
-        """The objects for each node."""
-        named = references(inputs_of(workers))
-        objects = [found for of, name in named if of in (MODEL, DATASET) and (found := find(of, name))]
+        """Return the objects that each node must have."""
+        referenced = references(inputs_of(workers))
+        objects = [found for of, name in referenced if of in (MODEL, DATASET) and (found := find(of, name))]
         root = self.options.local_controller_root
         models = [edge_model(obj, credential_of(obj, client), root=root) for obj in objects if obj.kind == MODEL[1]]
         (dataset,) = (obj for obj in objects if obj.kind == DATASET[1])
         credential = credential_of(job.object, client)
         relayed = edge_learning_job(job.object, credential, decides=False)
-        wanted = {node: [*models, relayed] for node in self._nodes_of_workers(job)}
+        desired = {node: [*models, relayed] for node in self._nodes_of_workers(job)}
         name = job.spec.initial_model.name if isinstance(job.spec, IncrementalLearningJobSpec) else None
         initial = next((model for model in models if model.key.name == name), None)
         decided = edge_learning_job(job.object, credential, initial=initial)
         data = edge_dataset(dataset, credential_of(dataset, client))
-        return {**wanted, dataset["spec"]["nodeName"]: [data, *models, decided]}
+        return {**desired, dataset["spec"]["nodeName"]: [data, *models, decided]}
 
     def _nodes_of_workers(self, job: Job[Any]) -> list[str]:
-        """The nodes of the workers that report: of the current stage, and for inference if it has hot updates."""
+        """Return the nodes of the workers that send reports.
+
+        These are the worker of the current stage and, if hot updates are enabled, the inference worker.
+        """
         stage, type = state(job.conditions)
         types = [stage.lower()] if type in stages.AT_WORK else []
         if isinstance(job.spec, IncrementalLearningJobSpec) and job.spec.deploy_spec.model.hot_update_enabled:
@@ -175,13 +182,13 @@ class LearningClaims:
         return [node for type in types if (node := node_name(self._pod(job, type)))]
 
     def _pod(self, job: Job[Any], type: str) -> Object | None:
-        """The pod of a worker. It is found by its labels, because an adopted pod has a random name."""
+        """Return the pod of a worker. The pod is found by its labels, because an adopted pod has a random name."""
         pods = self._by_job.find(POD, job.object.key)
         here = (pod for pod in pods if pod.controller is not None and pod.controller.uid == job.uid)
         return next((pod for pod in here if labels.worker_of(pod.labels, job.kind) == (type, "0")), None)
 
     def _expected_report(self, job: Job[Any], dataset: Any) -> _ExpectedReport | None:
-        """The answer that the job waits for, if it has a time limit."""
+        """Return the report that the job is waiting for, or None if it is not waiting for a report with a timeout."""
         stage, type = state(job.conditions)
         if type == stages.WAITING and stage != stages.TRAIN:
             return _ExpectedReport(dataset.spec.node_name, ANSWER_SECONDS)
@@ -205,7 +212,8 @@ class LearningClaims:
             return Result(requeue_after=CHECK_SECONDS)
         started = now
         if timer is not None and timer.expected == expected:
-            # Raises while the API server is away: the answer may have arrived, and be waiting to be written.
+            # This request raises if the API server is unreachable, which resets the timer. The answer may already
+            # have arrived, and only be waiting to be written to the status.
             context.client.resource(self._kind.resource).get(key)
             if self._clock.now() - timer.checked < 2 * CHECK_SECONDS:
                 started = max(timer.started, delivered)
@@ -226,7 +234,7 @@ class LearningClaims:
     def _write(
         self, job: Job[Any], change: Callable[[Sequence[Condition]], Sequence[Condition]], context: Context
     ) -> None:
-        """Change the conditions, unless the job has another state meanwhile."""
+        """Apply `change` to the conditions, unless the job has moved to another state in the meantime."""
 
         def status(stored: Mapping[str, Any]) -> StatusChange:
             conditions = stored.get("conditions") or ()
@@ -237,7 +245,10 @@ class LearningClaims:
 
 
 def _with_obstacle(conditions: Sequence[Condition], *, obstacle: str | None) -> Sequence[Condition]:
-    """The conditions with the reason why a node does not get the job. Reasons of the job's own controller stay."""
+    """Return the conditions with the reason why the job cannot be sent to a node.
+
+    If the job controller has already reported a problem of its own, that problem is kept.
+    """
     if conditions[-1].get("reason") not in (None, "", NOT_SENT, *WAITS):
         return conditions
     return with_problem(conditions, Problem(NOT_SENT, obstacle) if obstacle is not None else None)

@@ -1,9 +1,10 @@
-"""Converts the conditions that Sedna's Global Manager has written, so that a job goes on where it is. Pure.
+"""Converts the conditions that Sedna's Global Manager has written, so that a job continues from its current state.
 
-That manager appends conditions without end and keeps no counts. The round follows from the last Train/Ready. The number
-of used samples exists only in the memory of the local controller, so it is estimated.
+Sedna's manager only ever appends conditions, and it does not count rounds or samples. We derive the round from the last
+Train/Ready condition. The number of used samples exists only in the memory of the local controller, so we estimate it.
 
-It also stores whatever nodes report, so the data of its conditions is screened like a new report.
+Sedna's manager also stores whatever nodes report without checking it. The data in its conditions is therefore validated
+in the same way as a new report. The functions here do no I/O.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ from pysedna.sedna.jobs.learning.rounds import RoundInputs
 from pysedna.sedna.jobs.reconcile.conditions import ConditionUpdate, StatusEvent
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
 
-_REPORTED = {"input", "output"}  # all that Sedna's manager stores as data
+_REPORTED = {"input", "output"}  # the only keys that Sedna's manager stores in the data of a condition
 _RESULT_DUE = {(TRAIN, COMPLETED): TRAIN, (EVAL, WAITING): TRAIN, (EVAL, COMPLETED): EVAL, (DEPLOY, WAITING): EVAL}
 
 
@@ -54,7 +55,9 @@ def is_inherited(conditions: Sequence[Condition]) -> bool:
 
 
 def convert(snapshot: JobSnapshot, inputs: RoundInputs, pod: Object | None) -> ConditionUpdate:
-    """Return inherited conditions as this manager would have written them. A round with a bad report has failed.
+    """Convert the conditions of Sedna's manager to the conditions that this manager would have written.
+
+    If the current round contains an invalid report, the round is marked as failed.
 
     :param pod: the newest pod of the current stage.
     """
@@ -67,7 +70,7 @@ def convert(snapshot: JobSnapshot, inputs: RoundInputs, pod: Object | None) -> C
         errors[start] = f"the stage {stage} has started without an input"
     events = []
     if errors:
-        message = f"refused a report that Sedna's manager has stored: {errors[max(errors)]}"
+        message = f"rejected a report that Sedna's manager has stored: {errors[max(errors)]}"
         if max(errors) >= start:
             del conditions[start:]
             current = put(current, TRAIN, FAILED, now, reason="BadReport", message=message)
@@ -83,7 +86,8 @@ def convert(snapshot: JobSnapshot, inputs: RoundInputs, pod: Object | None) -> C
     origin = {"dataset": inputs.dataset, "basis": inputs.basis, "models": base_models(conditions)}
     stores = {"store": inputs.store, "modelStore": inputs.store}
     added: dict[tuple[str, str], dict[str, Any]] = {
-        (TRAIN, WAITING): {**before, **origin, **stores, "start": 1, "failures": 0},  # Sedna's was the first
+        # `start` is 1 because the round under Sedna's manager counts as the first start.
+        (TRAIN, WAITING): {**before, **origin, **stores, "start": 1, "failures": 0},
         (TRAIN, READY): {"samples": used},
         (TRAIN, STARTING): {"samples": used},
         (DEPLOY, READY): {"store": inputs.store},
@@ -97,7 +101,10 @@ def convert(snapshot: JobSnapshot, inputs: RoundInputs, pod: Object | None) -> C
 def _screen(
     conditions: Sequence[Condition], job: Job[Any], found: ResolvedReferences
 ) -> tuple[list[Condition], dict[int, str]]:
-    """Return the conditions with only the data that a node may report, and by index why some have lost theirs."""
+    """Return the conditions with only the data that a node may report.
+
+    The second result maps the index of each condition whose data was rejected to the reason.
+    """
     urls = {name: model.spec.url for name, model in found.models.items() if isinstance(model, Model)}
     trusted = {"spec": job.object.to_dict()["spec"]}
     screened, errors = [], {}
@@ -115,7 +122,8 @@ def _screen(
 def _compact(conditions: Sequence[Condition]) -> list[Condition]:
     """Keep the last condition of each stage and type.
 
-    A stage is often completed twice: by the worker's report, and without data when its pod succeeds.
+    A stage often has two Completed conditions: one from the worker's report, and one without data that is added when
+    the pod succeeds. In that case, the condition with the data is kept.
     """
     kept: dict[tuple[str, str], Condition] = {}
     for condition in conditions:
@@ -131,25 +139,27 @@ def _resume(conditions: list[Condition], pod: Object | None, now: str) -> list[C
     due = _RESULT_DUE.get((stage, type))
     if due is not None and not models_of(newest(conditions, due, COMPLETED), "output"):
         return put(conditions, due, RUNNING, now)  # the pod has succeeded, but its report is still on the way
-    if (stage, type) == (DEPLOY, READY):  # the model may have been copied into the local controller's container
+    # Repeat the deployment: the local controller may have copied the model into its own container, not onto the node.
+    if (stage, type) == (DEPLOY, READY):
         return put(conditions[:-1], DEPLOY, WAITING, now)
     if (stage, type) == (DEPLOY, STARTING):
         return put(conditions, DEPLOY, RUNNING, now)
     if type == READY and pod is not None and _reads_input(pod, conditions[-1]):
-        return put(conditions, stage, STARTING, now)  # the manager was stopped just after it had created the pod
+        return put(conditions, stage, STARTING, now)  # Sedna's manager stopped just after it had created the pod
     return conditions
 
 
 def _reads_input(pod: Object, ready: Condition) -> bool:
-    """Whether a pod was created for the samples that a condition Ready names."""
+    """Return whether a pod was created for the samples that the Ready condition refers to."""
     url = str((data_of(ready).get("input") or {}).get("dataURL")).split("://")[-1]
     return any(variable.get("value", "").endswith(url) for variable in pod["spec"]["containers"][0].get("env") or ())
 
 
 def _smallest_round(job: Job[Any]) -> int:
-    """The number of new samples that triggers a training.
+    """Return the smallest number of new samples that triggers a training.
 
-    The current round has at least these. So its evaluation gets the newest samples, and it is repeated if it fails.
+    The current round has at least this many new samples, so the caller does not count them as used. As a result, the
+    round's evaluation gets the newest samples, and the round is triggered again if it fails.
     """
     threshold = max(0.0, job.spec.train_spec.trigger.condition.threshold)
     needed: float = (threshold + 1) / (job.spec.dataset.train_prob or 1)

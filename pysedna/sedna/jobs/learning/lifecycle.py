@@ -1,7 +1,8 @@
-"""The lifecycle of jobs that learn in rounds. Pure.
+"""The lifecycle of jobs that learn in rounds. Does no I/O.
 
-A job has at most one pod each for training, evaluation and inference, under names that never change. So there are never
-two trainers, and the logs of the last one are kept until the next one starts. `rounds` decides about the state.
+A job has at most one pod each for training, evaluation and inference, and the names of these pods never change. So two
+training pods never run at once, and the logs of the last training are kept until the next training starts. The state
+transitions are in the module `rounds`.
 """
 
 from __future__ import annotations
@@ -51,22 +52,23 @@ from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, old_wor
 
 WAITING_FOR_SAMPLES, WAITING_FOR_NODE, DATASET_SHRUNK = "WaitingForSamples", "WaitingForNode", "DatasetShrunk"
 WAITS = (WAITING_FOR_SAMPLES, WAITING_FOR_NODE, DATASET_SHRUNK, AWAY_FROM_DATASET)
-"""The reasons of a job whose workers nothing blocks. Any other reason takes precedence."""
+"""Reasons that a job reports while nothing blocks its workers. Any other reason takes precedence over these."""
 
 
 class LearnsInRounds(Lifecycle):
-    """One pod for inference, and one for the current stage. Each is replaced on its own."""
+    """One pod for inference, and one pod for the current stage. Each pod is replaced independently."""
 
     def plan(self, snapshot: JobSnapshot) -> Plan:
-        """Creates the workers that are due, and removes those whose stage is over.
+        """Plan to create the workers that should run now, and to remove the workers whose stage is over.
 
-        The inference worker does not wait for what only the others need.
+        The inference worker starts even if an object is missing that only training or evaluation needs.
         """
         if snapshot.problem is not None:
             return Plan(problem=snapshot.problem, adopt=False)
         job, workloads, found, observed = snapshot.job, snapshot.workloads, snapshot.references, snapshot.observed
         lacking = check_references(job, [workload.worker for workload in workloads], found)
-        if history.is_inherited(job.conditions):  # `status` converts them first, which may change the spec hashes
+        # Wait until `status` has converted the conditions of Sedna's manager, because that may change the spec hashes.
+        if history.is_inherited(job.conditions):
             return Plan(problem=lacking, adopt=False)
         _, type = state(job.conditions)
         current = _current(job, workloads) if lacking is None else None
@@ -76,19 +78,19 @@ class LearnsInRounds(Lifecycle):
             if workload.worker.type == INFERENCE or (workload is current and type in stages.AT_WORK)
         ]
         soon = [current] if current is not None and type == stages.READY else []
-        wanted, problems = snapshot.manifests([*due, *soon])
+        manifests, problems = snapshot.manifests([*due, *soon])
         pods = observed.of(POD)
         failed, pause = _failed_inference(due, observed, snapshot.now)
-        named = _pods(snapshot, due, wanted[POD], [*failed, *_past_workers(job, workloads, due, observed)])
+        desired = _pods(snapshot, due, manifests[POD], [*failed, *_past_workers(job, workloads, due, observed)])
         missing_pods = any(workload.name not in pods for workload in [*due, *soon])
         old = old_workers(observed.earlier) if missing_pods else []
         left = seconds_left(job.conditions, snapshot.now)
         requeue_after = min([wait for wait in (left, pause) if wait is not None and wait > 0], default=None)
-        waits = combine([*problems.values(), *old, *desired_children.names_taken(wanted, observed, job)])
-        return Plan({POD: named}, lacking or waits, requeue_after, model_status=_model_status(job, found))
+        waits = combine([*problems.values(), *old, *desired_children.names_taken(manifests, observed, job)])
+        return Plan({POD: desired}, lacking or waits, requeue_after, model_status=_model_status(job, found))
 
     def status(self, snapshot: JobSnapshot) -> StatusChange:
-        """The next step of the job, or what it waits for."""
+        """Return the status with the job's next state, or with the reason why the job is waiting."""
         job, found, now = snapshot.job, snapshot.references, snapshot.now
         problem = snapshot.problem or check_upload(job, found)
         inputs = _step_inputs(snapshot)
@@ -113,22 +115,25 @@ class LearnsInRounds(Lifecycle):
         events += [StatusEvent("Warning", *detail)] if is_new else []
         return StatusChange(fields, conditions, [*events, *_overwrite_warning(job, found)])
 
-    def refuse(self, conditions: Sequence[Condition], problem: Problem, now: str) -> ConditionUpdate:
-        """The conditions of a job whose spec cannot be read."""
+    def reject(self, conditions: Sequence[Condition], problem: Problem, now: str) -> ConditionUpdate:
+        """Return the conditions of a job whose spec cannot be decoded."""
         return with_problem(conditions or step((), RoundInputs(), now), problem), []
 
     def pause(self, conditions: Sequence[Condition], now: str) -> StatusChange:
-        """The state stays, because the job goes on from it. Its reason says that the job is paused."""
-        return StatusChange(conditions=self.refuse(conditions, PAUSE, now)[0])
+        """Set the reason of the last condition to Paused. The state is kept, so that the job can resume from it."""
+        return StatusChange(conditions=self.reject(conditions, PAUSE, now)[0])
 
     def phase(self, conditions: Sequence[Condition]) -> object:
-        """The state of the job, and the round."""
+        """Return the job's state together with the data that identifies the current round."""
         base = newest(conditions, stages.TRAIN, stages.WAITING) or {}
         return state(conditions), base.get("data")
 
 
 def round_inputs(job: Job[Any], workers: Iterable[Worker], found: ResolvedReferences) -> RoundInputs:
-    """What identifies the data, and everything else that local controllers use. Empty if something is missing."""
+    """Return RoundInputs with hashes of the Dataset and of everything else that local controllers use.
+
+    The result is empty if the Dataset or a Model is missing.
+    """
     spec = msgspec.to_builtins(job.spec)
     dataset = found.datasets.get(spec["dataset"]["name"])
     models = [found.models[name] for name in sorted(found.models)]
@@ -150,7 +155,10 @@ def round_inputs(job: Job[Any], workers: Iterable[Worker], found: ResolvedRefere
 
 
 def _enough_samples_time(job: Job[Any], conditions: Sequence[Condition], found: ResolvedReferences) -> str | None:
-    """When the count of the samples first met the trigger. The Dataset only tells when it changed last."""
+    """Return the time at which the number of samples first met the trigger.
+
+    The job's status has to remember this time, because the Dataset records only when its count last changed.
+    """
     dataset = found.datasets.get(job.spec.dataset.name)
     count = dataset.status if isinstance(dataset, Dataset) else None
     if count is None or state(conditions) != (stages.TRAIN, stages.WAITING):
@@ -163,7 +171,10 @@ def _enough_samples_time(job: Job[Any], conditions: Sequence[Condition], found: 
 
 
 def _wait_reason(snapshot: JobSnapshot, conditions: Sequence[Condition]) -> Problem | None:
-    """What a job that nothing blocks is waiting for. The message has no count that grows, which would cause writes."""
+    """Return what a job is waiting for when nothing blocks it.
+
+    The message does not include the current number of samples, because each new count would cause a status write.
+    """
     spec, (stage, type) = snapshot.job.spec, state(conditions)
     dataset = snapshot.references.datasets.get(spec.dataset.name)
     if type != stages.WAITING or not isinstance(dataset, Dataset):
@@ -185,19 +196,22 @@ def _wait_reason(snapshot: JobSnapshot, conditions: Sequence[Condition]) -> Prob
 
 
 def _pods(
-    snapshot: JobSnapshot, due: Sequence[Workload], wanted: desired_children.ByName, old: Sequence[Object]
+    snapshot: JobSnapshot, due: Sequence[Workload], manifests: desired_children.ByName, old: Sequence[Object]
 ) -> desired_children.ByName:
-    """The pods to name: not the `old` ones, and each one that is `due` on its own."""
+    """Return the desired pods. The `old` pods are left out, and each workload in `due` is handled independently."""
     job, observed, live = snapshot.job, snapshot.observed, snapshot.observed.of(POD)
-    named: dict[str, Mapping[str, Any]] = dict(live)
-    for name in (workload.name for workload in due if workload.name in wanted):
-        named.pop(name, None)
-        named |= desired_children.pods({name: wanted[name]}, {name: live[name]} if name in live else {}, observed, job)
+    desired: dict[str, Mapping[str, Any]] = dict(live)
+    for name in (workload.name for workload in due if workload.name in manifests):
+        desired.pop(name, None)
+        desired |= desired_children.pods(
+            {name: manifests[name]}, {name: live[name]} if name in live else {}, observed, job
+        )
     for pod in old:
-        named.pop(pod.name, None)
-    # Deletions come first: the library keeps an old pod for as long as a new one is refused.
-    deletes = any(name not in named and pod.deletion_timestamp is None for name, pod in live.items())
-    return {name: pod for name, pod in named.items() if name in live or not deletes}
+        desired.pop(pod.name, None)
+    # Delete old pods before creating new ones. If both happened at once, `apply_children` would keep an old pod for as
+    # long as a new pod is rejected.
+    deletes = any(name not in desired and pod.deletion_timestamp is None for name, pod in live.items())
+    return {name: pod for name, pod in desired.items() if name in live or not deletes}
 
 
 def _step_inputs(snapshot: JobSnapshot) -> RoundInputs:
@@ -205,7 +219,7 @@ def _step_inputs(snapshot: JobSnapshot) -> RoundInputs:
     current, pod = _current(job, workloads), _current_pod(snapshot)
     at_work = state(job.conditions)[1] in stages.AT_WORK
     if pod is not None and current is not None and at_work and not _is_up_to_date(pod, current, job):
-        pod = None  # it is about to be replaced
+        pod = None  # ignore an outdated pod, which is about to be replaced
     failed = ""
     if pod is not None and pod_state(pod) is PodState.FAILED:
         failed = failure_message(pod)
@@ -224,7 +238,7 @@ def _step_inputs(snapshot: JobSnapshot) -> RoundInputs:
 
 
 def _current(job: Job[Any], workloads: Sequence[Workload]) -> Workload | None:
-    """What runs the worker of the current stage; None in the stage Deploy, which has none."""
+    """Return the workload of the current stage, or None in the stage Deploy, which has no worker."""
     stage, _ = state(job.conditions)
     return next((workload for workload in workloads if workload.worker.type == stage.lower()), None)
 
@@ -235,9 +249,10 @@ def _current_pod(snapshot: JobSnapshot) -> Object | None:
 
 
 def _failed_inference(due: Sequence[Workload], observed: Observed, now: str) -> tuple[list[Object], float | None]:
-    """The pod for inference, if it must be replaced because it has failed, or the seconds until then.
+    """Return the failed inference pods to replace now, and the seconds to wait if it is too early to replace them.
 
-    The kubelet restarts containers, but not a pod that was evicted. Inference never ends, so any end is a failure.
+    The kubelet restarts containers, but not a pod that was evicted. An inference pod should run forever, so it counts
+    as failed however it has ended.
     """
     pods = [observed.of(POD).get(workload.name) for workload in due if workload.worker.type == INFERENCE]
     failed = [pod for pod in pods if pod is not None and not may_run(pod)]
@@ -252,10 +267,10 @@ def _is_up_to_date(pod: Object, workload: Workload, job: Job[Any]) -> bool:
 def _past_workers(
     job: Job[Any], workloads: Sequence[Workload], due: Sequence[Workload], observed: Observed
 ) -> list[Object]:
-    """The pods whose stage is over.
+    """Return the pods that must be deleted because their stage is over.
 
-    A worker that has reported its result may take its time to end. But it must have ended before the next round, and
-    its pod is deleted before the next one of the same kind starts.
+    A worker that has reported its result may keep running for a while, but it is stopped before the next round starts.
+    Its pod is deleted at the latest when the next worker of the same type is about to start.
     """
     stage, type = state(job.conditions)
     current = _current(job, workloads)
@@ -273,13 +288,13 @@ def _deployed_model(job: Job[Any], found: ResolvedReferences) -> Model | None:
 
 
 def _revision(model: Model) -> str:
-    """Changes when the Model gets new metrics or is created again."""
+    """Return a hash that changes when the Model gets new metrics, or is deleted and created again."""
     status = model.status or ModelStatus()
     return spec_hash([model.metadata.uid, status.update_time, msgspec.to_builtins(status.metrics)])
 
 
 def _mark_replaced_model(job: Job[Any], found: ResolvedReferences, inputs: RoundInputs) -> Sequence[Condition]:
-    """The conditions, in which a new Deploy/Ready names the revision of the Model that it replaces."""
+    """Return the conditions with the Model's current `_revision` recorded in a new Deploy/Ready condition."""
     model, conditions = _deployed_model(job, found), job.conditions
     if model is None or state(conditions) != (stages.DEPLOY, stages.READY) or not is_based_on(conditions, inputs):
         return conditions
@@ -287,14 +302,15 @@ def _mark_replaced_model(job: Job[Any], found: ResolvedReferences, inputs: Round
 
 
 def _model_status(job: Job[Any], found: ResolvedReferences) -> tuple[ObjectKey, Mapping[str, Any]] | None:
-    """The patch with the metrics of a new model, while the Model still has the revision that was replaced.
+    """Return the patch that writes the metrics of a newly deployed model to the status of its Model.
 
-    Timestamps cannot tell which is newer: those of the Model come from the API server and from other managers.
+    The patch is returned only while the Model still has the `_revision` that the deployment replaced. Comparing
+    timestamps would not work, because the Model's timestamps come from the clocks of the API server and other managers.
     """
     model, deployed = _deployed_model(job, found), newest(job.conditions, stages.DEPLOY, stages.READY)
     if model is None or deployed is None or data_of(deployed).get("replaces") != _revision(model):
         return None
-    # The report of a deployment has the metrics of the training, so take those of the evaluation before it.
+    # The deployment's report carries the training metrics. Use the metrics of the preceding evaluation instead.
     evaluation = newest(job.conditions[: job.conditions.index(deployed)], stages.EVAL, stages.COMPLETED)
     metrics = status_metrics(next(iter(models_of(evaluation, "output")), {}).get("metrics"))
     if not metrics:
@@ -307,9 +323,10 @@ def _model_status(job: Job[Any], found: ResolvedReferences) -> tuple[ObjectKey, 
 
 
 def _overwrite_warning(job: Job[Any], found: ResolvedReferences) -> list[StatusEvent]:
-    """Warns of a deployment that copies a model between paths of a node, which does not truncate the target.
+    """Return a warning if deploying a model overwrites a file on the node.
 
-    The index of a lifelong job is safe: it is a pickle, which marks its own end.
+    The local controller copies between paths of a node without truncating the target, so a smaller model ends with
+    bytes of the old model. A lifelong job is not affected: its index file is a pickle, which marks its own end.
     """
     spec = job.spec
     if not isinstance(spec, IncrementalLearningJobSpec) or state(job.conditions) != (stages.DEPLOY, stages.READY):
@@ -328,7 +345,7 @@ def _overwrite_warning(job: Job[Any], found: ResolvedReferences) -> list[StatusE
 
 
 def _worker_problem(snapshot: JobSnapshot) -> Problem | None:
-    """Why the workers do not run, if it is known."""
+    """Return why the workers are not running, or None if no reason is known."""
     pods = list(snapshot.observed.of(POD).values())
     blockers = [blocker for pod in pods if (blocker := pod_problem(pod)) is not None]
     waits = [detail for pod in pods if (detail := pending_message(pod))]
@@ -342,7 +359,10 @@ def _worker_problem(snapshot: JobSnapshot) -> Problem | None:
 
 
 def with_problem(conditions: Sequence[Condition], problem: Problem | None) -> list[Condition]:
-    """The conditions, the last of which says what the job waits for. A failure keeps its own reason."""
+    """Return the conditions with the problem as the reason and message of the last condition.
+
+    A Failed condition keeps its own reason.
+    """
     *before, last = conditions
     if problem is None or last.get("type") == stages.FAILED:
         return [*before, stages.without_wait(last)]

@@ -1,4 +1,4 @@
-"""The rounds of a learning job: train, evaluate, deploy, and again. Pure.
+"""The state machine for the rounds of a learning job: train, evaluate, deploy, and start again. Does no I/O.
 
 The state of a job is its last condition. `step` makes these transitions:
 
@@ -9,19 +9,24 @@ The state of a job is its last condition. `step` makes these transitions:
 | Train, Eval/Ready | the old pod is gone and a new one can be created | Starting |
 | Train, Eval/Starting | the pod runs | Running |
 | Train, Eval/Starting, Running | the pod has failed | Failed |
-| Train, Eval/Completed | the result is fit | Waiting, in the next stage |
-| from Train/Completed on | a result of the round is unfit | Failed |
+| Train, Eval/Completed | the result is usable | Waiting, in the next stage |
+| from Train/Completed on | a result of the round is unusable ("unfit") | Failed |
 | Deploy/Ready | | Completed; with hot updates, Running |
 | Deploy/Starting, Running | there are no hot updates | Completed |
 | Deploy/Completed | | Train/Waiting, in the next round |
-| any/Failed | after a pause; after repeated unfit results, also new samples or an edit | Train/Waiting, same round |
+| any/Failed | the backoff has elapsed (see below) | Train/Waiting, in the same round |
 | any | the spec, the Dataset or a Model has changed | Train/Waiting, in the same round |
 
-The others are reported (`pysedna.sedna.edge.stages`): the local controller answers Waiting with Ready, and the workers
-report Completed. The data of Train/Waiting says where the round starts: the rounds and samples before it, the `models`
-that they led to, and `start`, which counts how often the round was started over. It also records where the round writes
-(`store`) and where those models are (`modelStore`), because the spec may change. Whether an answer is overdue depends
-on the connections to the nodes, so `edge_controller` decides that.
+After repeated unfit results, a failed round also waits for new samples or for an edit of the spec.
+
+All other transitions are caused by reports (see `pysedna.sedna.edge.stages`): the local controller answers Waiting with
+Ready, and the workers report Completed. Whether an answer is overdue depends on the connections to the nodes, so
+timeouts are handled in `edge_controller`.
+
+The data of the Train/Waiting condition records the starting point of the round: the number of earlier rounds, the
+samples that they used, and the `models` that they produced. `start` counts how often the round was started over. The
+data also records where the round writes (`store`) and where the earlier models are (`modelStore`), because the spec may
+change later.
 """
 
 from __future__ import annotations
@@ -37,7 +42,7 @@ from pysedna.sedna.jobs.children.pod_state import PodState
 from pysedna.sedna.jobs.reconcile.job_status import FIRST_DELAY, MAX_DELAY
 from workqueue.rate_limiters import exponential_delay
 
-UNFIT_ATTEMPTS = 3  # of a round, after which the same samples and workers are not tried again
+UNFIT_ATTEMPTS = 3  # after this many attempts of a round, an unfit result is not retried with the same samples and spec
 _NEXT = {stages.TRAIN: stages.EVAL, stages.EVAL: stages.DEPLOY}
 
 
@@ -45,15 +50,16 @@ _NEXT = {stages.TRAIN: stages.EVAL, stages.EVAL: stages.DEPLOY}
 class RoundInputs:
     """What the next step depends on, apart from the conditions.
 
-    - `dataset` and `basis`: identify the data, and what else a round is based on. Empty if something is missing
-    - `store`: the job's `outputDir` and `credentialName`
-    - `samples`: the number of samples in the Dataset
-    - `generation`: that of the job
-    - `blocked`: whether a worker cannot be created
-    - `worker`: the state of the pod of the current stage, None if there is none
-    - `failure`: why that worker has failed
-    - `unfit`: why a result of this round cannot be used
-    - `hot_update`: whether the inference worker loads a new model while it runs
+    - `dataset`: a hash that identifies the data. Empty if the Dataset or a Model is missing.
+    - `basis`: a hash of the job's spec, the Dataset's spec and the Models. Empty in the same case.
+    - `store`: the job's `outputDir` and `credentialName`.
+    - `samples`: the number of samples in the Dataset.
+    - `generation`: the job's `metadata.generation`.
+    - `blocked`: whether a worker cannot be created.
+    - `worker`: the state of the pod of the current stage, or None if there is no pod.
+    - `failure`: why the worker of the current stage has failed.
+    - `unfit`: why a result of this round cannot be used.
+    - `hot_update`: whether the inference worker loads a new model while it runs.
     """
 
     dataset: str = ""
@@ -69,9 +75,12 @@ class RoundInputs:
 
 
 def step(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> Sequence[Condition]:
-    """Return the conditions after the next step of the manager; the same ones if there is none. `now`: RFC 3339."""
+    """Return the conditions after the manager's next transition, or the same conditions if no transition is due.
+
+    :param now: the current time in RFC 3339 format.
+    """
     stage, type = state(conditions)
-    if (stage, type) == (stages.DEPLOY, stages.COMPLETED):  # it counts even if the spec has just changed
+    if (stage, type) == (stages.DEPLOY, stages.COMPLETED):  # a finished round counts even if the spec has just changed
         return _next_round(conditions, now)
     if not conditions or (inputs.basis and not is_based_on(conditions, inputs)):
         return _start_over(conditions, inputs, now)
@@ -81,7 +90,8 @@ def step(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> Sequ
         return _prepare(conditions, inputs, now)
     if type in stages.AT_WORK and stage != stages.DEPLOY:
         return _watch(conditions, inputs, now)
-    if type in stages.AT_WORK and not inputs.hot_update:  # left by Sedna's manager; no worker will report
+    # Without hot updates, only Sedna's Global Manager leaves a job in this state, and no worker will report completion.
+    if type in stages.AT_WORK and not inputs.hot_update:
         return put(conditions, stage, stages.COMPLETED, now)
     if type == stages.COMPLETED:
         return put(conditions, _NEXT[stage], stages.WAITING, now)
@@ -93,7 +103,7 @@ def step(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> Sequ
 
 
 def seconds_left(conditions: Sequence[Condition], now: str) -> float | None:
-    """Return in how many seconds a round that has failed starts again; None if it has not failed."""
+    """Return the seconds until a failed round starts again, or None if the round has not failed."""
     if state(conditions)[1] != stages.FAILED:
         return None
     pause: float = exponential_delay(FIRST_DELAY, _base(conditions).get("failures", 0), MAX_DELAY)
@@ -101,13 +111,16 @@ def seconds_left(conditions: Sequence[Condition], now: str) -> float | None:
 
 
 def is_based_on(conditions: Sequence[Condition], inputs: RoundInputs) -> bool:
-    """Whether the round was started for this data, spec and these Models."""
+    """Return whether the round was started with the current Dataset, spec and Models."""
     base = _base(conditions)
     return (base.get("dataset"), base.get("basis")) == (inputs.dataset, inputs.basis)
 
 
 def _reject(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> list[Condition]:
-    """Fail because of an unfit result. The last attempt is recorded, so that it is not repeated."""
+    """Fail the round because of an unfit result.
+
+    On the last allowed attempt, record the number of samples and the generation. `step` retries only when they change.
+    """
     stage, _ = state(conditions)
     message, data = inputs.unfit, None
     if _base(conditions).get("failures", 0) + 1 >= UNFIT_ATTEMPTS:
@@ -144,12 +157,17 @@ def _start_over(conditions: Sequence[Condition], inputs: RoundInputs, now: str) 
 
 
 def _prepare(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> Sequence[Condition]:
-    """From Ready to the worker. The samples are counted at once, because more may arrive before the worker starts."""
+    """Make the transition out of the state Ready.
+
+    The number of samples is recorded immediately, because more samples may arrive before the worker starts.
+    """
     stage, _ = state(conditions)
     if stage == stages.DEPLOY:
         return put(conditions, stage, stages.RUNNING if inputs.hot_update else stages.COMPLETED, now)
     if stage == stages.TRAIN and inputs.basis and round_of(conditions[-1]) > _base(conditions).get("round", 0) + 1:
-        return _start_over(conditions, inputs, now)  # it lacks the samples of trainings that only the node knows of
+        # The node has skipped a round. The samples that it took for the skipped training would be missing from this
+        # training, so start over.
+        return _start_over(conditions, inputs, now)
     data = data_of(conditions[-1])
     taken = {} if stage == stages.EVAL else {"samples": data.get("samples", inputs.samples)}
     if inputs.worker is None and not inputs.blocked:
@@ -160,7 +178,7 @@ def _prepare(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> 
 
 
 def _watch(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> Sequence[Condition]:
-    """From the start of a worker to its result, which it reports through the local controller."""
+    """Move a started stage to Running or Failed. The worker itself reports Completed, through the local controller."""
     stage, type = state(conditions)
     if inputs.failure:
         return put(conditions, stage, stages.FAILED, now, reason="WorkerFailed", message=inputs.failure)
@@ -170,5 +188,5 @@ def _watch(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> Se
 
 
 def _base(conditions: Sequence[Condition]) -> Mapping[str, Any]:
-    """Where the round starts."""
+    """Return the starting point of the round: the data of Train/Waiting, and the models that the round starts from."""
     return {**data_of(newest(conditions, stages.TRAIN, stages.WAITING)), "models": base_models(conditions)}

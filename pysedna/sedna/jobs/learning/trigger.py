@@ -1,6 +1,6 @@
-"""When a local controller starts a training, as in Sedna's `pkg/localcontroller/trigger`. Pure.
+"""The rules by which a local controller starts a training, as in Sedna's `pkg/localcontroller/trigger`. Does no I/O.
 
-The manager does not decide this. It follows the same rules only to tell when a training is overdue.
+The manager does not decide when a training starts. It evaluates the same rules only to tell when a training is overdue.
 """
 
 from __future__ import annotations
@@ -8,9 +8,9 @@ from __future__ import annotations
 from pysedna.sedna.api.learning import Timer, TriggerCondition
 
 DAY = 86400
-CHECK_SECONDS = 30  # until a local controller has noticed new samples and evaluated the trigger; it takes up to 20
+CHECK_SECONDS = 30  # a local controller needs up to 20 s to notice new samples and check the trigger; we allow more
 _EQUAL = 1e-6
-_OPERATORS = {  # those that are true for a value that is below, equal to or above the threshold
+_OPERATORS = {  # the operators that are true for a value below (-1), equal to (0) or above (1) the threshold
     -1: ("<", "lt", "<=", "le", "!=", "ne"),
     0: ("=", "==", "eq", "<=", "le", ">=", "ge"),
     1: (">", "gt", ">=", "ge", "!=", "ne"),
@@ -18,7 +18,10 @@ _OPERATORS = {  # those that are true for a value that is below, equal to or abo
 
 
 def training_samples(counted: int, used: int, share: float) -> int:
-    """Return `num_of_samples` if the new samples arrived together. Of several batches, each is rounded down."""
+    """Return the trigger's metric `num_of_samples`, assuming that all new samples arrived in one batch.
+
+    If they arrived in several batches, the local controller rounds down for each batch, so its value can be lower.
+    """
     return int(share * max(0, counted - used))
 
 
@@ -29,9 +32,10 @@ def is_met(condition: TriggerCondition, value: float) -> bool:
 
 
 def earliest_start(timer: Timer | None, since: float) -> float:
-    """Return the first Unix time from `since` on at which the timer allows a start for long enough to be noticed.
+    """Return the earliest Unix time, not before `since`, at which the timer allows a training to start.
 
-    The window includes its last minute. It is in the time zone of the local controller, which is UTC in Sedna's image.
+    The timer's window must stay open long enough for the local controller to notice it. The window includes its last
+    minute. Its times are in the time zone of the local controller, which is UTC in Sedna's image.
     """
     if timer is None:
         return since

@@ -1,4 +1,4 @@
-"""The workers of learning jobs: what those of incremental and of lifelong learning have in common."""
+"""Helpers that build the workers of both incremental and lifelong learning jobs."""
 
 from __future__ import annotations
 
@@ -20,11 +20,12 @@ INFERENCE = "inference"
 
 @dataclass(frozen=True, slots=True)
 class StageInputs:
-    """What the local controller has prepared for a stage; empty before it has.
+    """The inputs that the local controller has prepared for a stage. All fields are empty until then.
 
-    - `models`: the URLs of the models to start from, or to compare
-    - `data`: the URL of a file with the samples. `index`: of a file that lists them, if they are in a store
-    - `output`: the directory for the results
+    - `models`: the URLs of the models to start from, or to compare.
+    - `data`: the URL of a file with the samples.
+    - `index`: the URL of a file that lists the samples, if the samples are in remote storage.
+    - `output`: the directory for the results.
     """
 
     models: Sequence[str] = ()
@@ -40,33 +41,36 @@ class Store(msgspec.Struct, frozen=True, rename="camel"):
     credential_name: str | None = None
 
     def contains(self, url: str) -> bool:
-        """Whether a URL is below the directory."""
+        """Return whether a URL is below `output_dir`."""
         return url.startswith(self.output_dir.rstrip("/") + "/")
 
 
 def current_store(job: Job[Any]) -> Store:
-    """The store that the spec names."""
+    """Return the output directory and the Secret in the job's current spec."""
     return Store(job.spec.output_dir, job.spec.credential_name)
 
 
 def deployed_store(job: Job[Any]) -> Store:
-    """The store of the last deployment."""
+    """Return the output directory and the Secret that were used when a model was last deployed."""
     return _recorded_store(job, newest(job.conditions, stages.DEPLOY, stages.READY), "store")
 
 
 def _recorded_store(job: Job[Any], condition: stages.Condition | None, field: str) -> Store:
-    """The store that a condition names. While it is within the job's `outputDir`, the current Secret applies."""
+    """Return the Store that is recorded in a field of a condition's data.
+
+    If the recorded directory is inside the job's current `outputDir`, the job's current Secret is used for it.
+    """
     current = current_store(job)
     try:
         recorded = msgspec.convert(data_of(condition).get(field), Store)
-    except msgspec.ValidationError:  # there is no such result yet
+    except msgspec.ValidationError:  # no Store has been recorded yet
         return current
     is_inside = current.contains(recorded.output_dir + "/")
     return Store(recorded.output_dir, current.credential_name) if is_inside else recorded
 
 
 def stage_inputs(job: Job[Any], stage: str) -> StageInputs:
-    """Read the condition Ready of a stage, whose locations `pysedna.sedna.edge.screening` has checked."""
+    """Return the inputs in a stage's Ready condition. `pysedna.sedna.edge.screening` has already checked the URLs."""
     ready = newest(job.conditions, stage, stages.READY)
     given = data_of(ready).get("input")
     given = given if isinstance(given, dict) else {}
@@ -75,14 +79,17 @@ def stage_inputs(job: Job[Any], stage: str) -> StageInputs:
 
 
 def input_at(job: Job[Any], variable: str, url: str, **more: Any) -> Input:
-    """An input at a URL that the local controller has given. What the job wrote needs the Secret of its store."""
+    """Return an Input for a URL that the local controller has reported.
+
+    If the URL is in the job's current or previous output directory, the Input gets the Secret for that directory.
+    """
     earlier = _recorded_store(job, newest(job.conditions, stages.TRAIN, stages.WAITING), "modelStore")
     secret = next((store.credential_name for store in (current_store(job), earlier) if store.contains(url)), None)
     return Input(variable, url=url or None, secret=secret, **more)
 
 
 def data_inputs(job: Job[Any], variable: str, given: StageInputs) -> list[Input]:
-    """The samples for a stage, and the Dataset that they are from."""
+    """Return the inputs for the samples of a stage, and for the Dataset that the samples come from."""
     dataset, index = job.spec.dataset.name, given.index
     return [
         input_at(job, variable, given.data, dataset=dataset, download=True),
@@ -100,11 +107,12 @@ def learning_worker(
     environment: Mapping[str, str] | None = None,
     shape: Any = None,
 ) -> Worker:
-    """A worker of the type "train", "eval" or "inference". The inference worker never exits."""
+    """Return a worker of the type "train", "eval" or "inference". The inference worker never exits."""
     ends = type != INFERENCE
     if not ends:
         template = {**template, "spec": {"restartPolicy": "Always", **template["spec"]}}
-    # In Deploy/Ready, Sedna's manager has not yet restarted a worker that depends on the deployed model.
+    # In Deploy/Ready, Sedna's Global Manager has not yet restarted the inference worker to load the new model. Its pod
+    # still has the old model, so the pod must not be adopted.
     awaits_restart = "deployed" in (shape or ()) and state(job.conditions) == (stages.DEPLOY, stages.READY)
     return Worker(
         type,
@@ -126,6 +134,6 @@ def learning_worker(
 
 
 def deployment_of(job: Job[Any]) -> str | None:
-    """Identify the last deployment, whose model the inference worker uses; None before the first."""
+    """Return a value that identifies the last deployment of a model, or None if no model has been deployed yet."""
     deployed = newest(job.conditions, stages.DEPLOY, stages.READY)
     return None if deployed is None else str(deployed.get("lastTransitionTime"))

@@ -1,8 +1,8 @@
-"""Which events may wait for later ones, so that workers that start together cost one write of the status. Pure.
+"""Decides which watch events may delay a reconcile, so that workers that start together cause only one status write.
 
-Kubernetes' Job controller delays the events of pods by a second (`SyncJobBatchPeriod`). Here only progress waits. An
-event that calls for a creation, a repair or a final status does not, nor does the start of the last worker. No event
-is dropped.
+Kubernetes' Job controller delays all pod events by a second (`SyncJobBatchPeriod`). Here, only events that report the
+progress of starting workers are delayed. An event is handled at once if it requires creating or repairing a child or
+writing a final status, or if the last worker has started. No event is dropped. The functions here do no I/O.
 """
 
 from __future__ import annotations
@@ -19,24 +19,28 @@ BATCH_PERIOD = 1.0  # seconds
 
 
 def event_delay(event: Event, job: Object, lifecycle: Lifecycle, workers: Iterable[Object]) -> float:
-    """Seconds that the reconcile of a job may wait after an event. `workers`: its cached pods and Deployments."""
+    """Return the seconds by which the reconcile of a job may be delayed after an event.
+
+    :param workers: the job's cached pods and Deployments.
+    """
     old, new = event.old, event.new
     if new is None or new.deletion_timestamp is not None:
         return 0.0
     if old is None and new.kind == SERVICE.kind and new.controller is not None and new.controller.uid == job.uid:
-        return BATCH_PERIOD  # it is created before the workers
+        return BATCH_PERIOD  # the Service is created before the workers, so their events will follow
     return BATCH_PERIOD if _is_progress(old, new, job, lifecycle) and any(map(_is_starting, workers)) else 0.0
 
 
 def _is_progress(old: Object | None, new: Object, job: Object, lifecycle: Lifecycle) -> bool:
-    """Whether a change is one of the usual steps while workers start, which concern only the status of their job."""
+    """Return whether a change is a normal step in starting a worker, and so affects only the status of the job."""
     if old is not None and _metadata(old) != _metadata(new):
         return False
     if new.kind == POD.kind:
-        # Restarts count towards backoffLimit, and the node that a pod is bound to has to learn about the job.
+        # Do not delay a restart, which counts towards backoffLimit, or a binding to a node, which must be sent the job.
         return is_active(new) and (old is None or (restarts(old), node_name(old)) == (restarts(new), node_name(new)))
     if new.kind == DEPLOYMENT.kind:
-        return labels.generation_of(new) == job.generation  # the update of an older one may have met a conflict
+        # Do not delay a Deployment of an older job generation: our update of it may have failed with a conflict.
+        return labels.generation_of(new) == job.generation
     if old is None or new.uid != job.uid:
         return False
     return old.annotations == new.annotations and _phase(old, lifecycle) == _phase(new, lifecycle)

@@ -1,8 +1,8 @@
-"""The conditions of a job's status, and a change of that status as a value.
+"""Helpers for the conditions of a job, and `StatusChange`, which describes an update of a job's status.
 
-Local controllers report in the same list, so only conditions of the types that a controller owns are changed. A
-condition that says the same as before keeps its times: each write wakes all watchers of the job. Apart from
-lastTransitionTime, conditions have upstream's lastHeartbeatTime.
+Local controllers report in the same list of conditions, so a controller changes only the condition types that it owns.
+An unchanged condition keeps its timestamps, because new timestamps would cause a write, which wakes all watchers of the
+job. As in upstream Sedna, conditions have a lastHeartbeatTime in addition to lastTransitionTime.
 """
 
 from __future__ import annotations
@@ -54,14 +54,14 @@ class StatusChange:
     events: Sequence[StatusEvent] = ()
 
     def without(self, name: str) -> Self:
-        """The same change, except that this field stays as it is."""
+        """Return a copy of this change that leaves the status field `name` untouched."""
         return replace(self, fields={key: value for key, value in self.fields.items() if key != name})
 
 
 def update_status(
     context: Context, recorder: EventRecorder, seen: Object, compute: Callable[[Mapping[str, Any]], StatusChange]
 ) -> None:
-    """Store what `compute` makes of the latest status, and then record the events."""
+    """Call `compute` with the latest status, write the change that it returns, and then record the change's events."""
     events: list[StatusEvent] = []
 
     def update(latest: dict[str, Any]) -> None:
@@ -75,19 +75,19 @@ def update_status(
 
 
 def problem_fields(problem: Problem | None) -> dict[str, Any]:
-    """The fields that say why a job does not run; they are removed when it does."""
+    """Return the status fields `reason` and `message` for a problem. Without a problem, both fields are removed."""
     if problem is None:
         return {"reason": None, "message": None}
     return {"reason": problem.reason, "message": status_message(problem.message)}
 
 
 def find(conditions: Sequence[Condition], type: str) -> Condition | None:
-    """The newest condition of a type. Upstream appends conditions without end; the last one counts."""
+    """Return the last condition of a type. There can be several, because upstream Sedna only ever appends."""
     return next((condition for condition in reversed(conditions) if condition.get("type") == type), None)
 
 
 def is_true(conditions: Sequence[Condition], type: str) -> bool:
-    """Whether the newest condition of that type is True."""
+    """Return whether the newest condition of this type is True."""
     found = find(conditions, type)
     return found is not None and found.get("status") == "True"
 
@@ -102,7 +102,10 @@ def set_condition(
     message: str = "",
     observed_generation: int | None = None,
 ) -> list[Condition]:
-    """The conditions with one of them set; older ones of the same type are removed. Long messages are shortened."""
+    """Return the conditions with this condition set, and with older conditions of the same type removed.
+
+    A long message is shortened.
+    """
     message = status_message(message)
     old = find(conditions, type)
     kept = [condition for condition in conditions if condition is old or condition.get("type") != type]
@@ -120,7 +123,7 @@ def set_condition(
 
 
 def clear(conditions: Sequence[Condition], type: str, *, now: str) -> list[Condition]:
-    """The conditions with that type set to False, if there is one of that type."""
+    """Return the conditions with the condition of this type set to False. A missing condition is not added."""
     if find(conditions, type) is None:
         return list(conditions)
     return set_condition(conditions, type, False, now=now)
@@ -138,9 +141,10 @@ def report(conditions: Sequence[Condition], type: str, problem: Problem | None, 
 
 
 def status_message(message: str) -> str:
-    """Return a message that is fit for a status: without credentials, and of limited length.
+    """Return a message that is safe to store in a status: credentials are redacted, and the length is limited.
 
-    A server may quote a whole spec for each of many workers. A status of that size would be refused.
+    An error from the API server may quote a whole spec, once for each of many workers. A status of that size would be
+    rejected.
     """
     message = redact(message)
     return message if len(message) <= MESSAGE_LIMIT else message[: MESSAGE_LIMIT - 3] + "..."

@@ -1,7 +1,8 @@
-"""The reconciler that all kinds of jobs share: observe, plan, name the children, report the status.
+"""The reconciler that all kinds of jobs share: observe, plan, apply the desired children, and report the status.
 
-The library creates, changes and deletes the children. The lifecycle of the kind decides which ones are named now.
-Between reconciles, this module remembers only when it saw pods end, and failed writes of other objects.
+The lifecycle of the kind decides which children are desired now, and `apply_children` creates, updates and deletes
+them. Between reconciles, this module remembers only two things: when it first saw each pod end, and failures to update
+a Model's status or to delete an expired job.
 """
 
 from __future__ import annotations
@@ -64,7 +65,7 @@ def add_job_controller(
     :param manager: a manager that has not started yet.
     :param kind: the spec, the workers and the lifecycle of the jobs.
     :param options: the settings of the operator; None for the defaults.
-    :param sink: takes what edge nodes need to know. With None, no jobs are sent to them.
+    :param sink: receives the messages for edge nodes. With None, no jobs are sent to edge nodes.
     """
     options = options if options is not None else JobOptions()
     owns = [Owns(POD, update=False, strict=False), Owns(SERVICE, prune=False)]
@@ -86,13 +87,13 @@ def add_job_controller(
         event_delay=jobs.event_delay,
     )
     if issubclass(kind.spec, JobWorker):
-        manager.permit(kind.resource, "delete")  # after ttlSecondsAfterFinished
+        manager.permit(kind.resource, "delete")  # to delete a job after its ttlSecondsAfterFinished
     _finders[controller] = jobs.by_job
     return controller
 
 
 def job_kinds(manager: Manager) -> list[JobKind[Any]]:
-    """The kinds of all job controllers of a manager, in the order in which they were added.
+    """Return the kinds of all job controllers of a manager, in the order in which they were added.
 
     :param manager: any manager. It does not have to run.
     """
@@ -100,7 +101,7 @@ def job_kinds(manager: Manager) -> list[JobKind[Any]]:
 
 
 def cached_jobs(manager: Manager) -> list[tuple[Object, list[Object]]]:
-    """The jobs of all job controllers of a manager, each with the pods whose labels have its name, from the caches.
+    """Return the cached jobs of all job controllers of a manager, each with the pods labeled with the job's name.
 
     :param manager: a running manager. Until its caches have synced, the result is incomplete.
     """
@@ -108,7 +109,7 @@ def cached_jobs(manager: Manager) -> list[tuple[Object, list[Object]]]:
 
 
 def cached_pods(manager: Manager) -> list[Object]:
-    """The pods in the cache that the job controllers of a manager share, including those of deleted jobs.
+    """Return the pods in the cache that the job controllers of a manager share, including pods of deleted jobs.
 
     :param manager: a running manager. Without a job controller, the result is empty.
     """
@@ -144,13 +145,13 @@ class JobReconciler(Generic[S]):
         self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in edge_nodes(snapshot)})
 
         plan = self._lifecycle.plan(snapshot)
-        named = desired_children.children(plan.children, (snapshot if plan.adopt else stored).observed)
+        by_kind = desired_children.children(plan.children, (snapshot if plan.adopt else stored).observed)
         if plan.adopt:
-            named[POD] = {**named[POD], **outdated_pods(stored, snapshot)}
-        new = desired_children.new(named, stored.observed)
-        if new or plan.is_expired or plan.model_status or desired_children.changes(named, stored.observed, job):
+            by_kind[POD] = {**by_kind[POD], **outdated_pods(stored, snapshot)}
+        new = desired_children.new(by_kind, stored.observed)
+        if new or plan.is_expired or plan.model_status or desired_children.changes(by_kind, stored.observed, job):
             self._confirm(stored, context, starts_workers=any(kind in (POD, DEPLOYMENT) for kind, _ in new))
-        desired = [child for each in (*named.values(), snapshot.rollout.download_pods) for child in each.values()]
+        desired = [child for each in (*by_kind.values(), snapshot.rollout.download_pods) for child in each.values()]
         children = context.apply_children(desired, check=False)
         earlier, failure = self._failed.get(seen.key), self._write_others(job, plan, context)
 
@@ -167,10 +168,11 @@ class JobReconciler(Generic[S]):
         return Result(requeue_after=min(waits)) if waits else None
 
     def while_paused(self, obj: dict[str, Any], context: Context) -> None:
-        """Say in the status that a job is paused."""
+        """Report in the status that a job is paused."""
         seen, now = Object.from_dict(obj), rfc3339(time.time())
         job = read_job(seen, self._kind.spec)
-        # The workers go on, so a local controller that restarts must get the job again. It must not get an edit.
+        # The workers keep running during a pause, so a local controller that restarts must be sent the job again.
+        # But an edit made during the pause must not reach the nodes, so send only a generation that was reconciled.
         if isinstance(job, Job) and job.status.get("observedGeneration") == job.generation:
             nodes = edge_nodes(take_over(self._snapshot(job, now, context)))
             self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in nodes})
@@ -178,14 +180,14 @@ class JobReconciler(Generic[S]):
         update_status(context, self._recorder, seen, lambda stored: pause(stored.get("conditions") or (), now))
 
     def forget(self, key: ObjectKey) -> None:
-        """Let the edge nodes forget a job that is gone."""
+        """Drop the state kept for a deleted job, and withdraw the job from the edge nodes."""
         self._ended.pop(key, None)
         self._failed.pop(key, None)
         self._backoff.forget(key)
         self._sink.claim(Key(self._kind.name.lower(), key.namespace, key.name), {})
 
     def event_delay(self, key: ObjectKey, event: Event) -> float:
-        """Seconds that the reconcile of a job may wait after an event."""
+        """Return the seconds by which the reconcile of a job may be delayed after an event."""
         job = self.by_job.jobs.get(key)
         workers = (worker for kind in {POD, self._lifecycle.workload_kind} for worker in self.by_job.find(kind, key))
         return 0.0 if job is None else batching.event_delay(event, job, self._lifecycle, workers)
@@ -207,7 +209,8 @@ class JobReconciler(Generic[S]):
 
     def _observe(self, job: Job[S], workers: Sequence[Worker], now: str, context: Context) -> Observed:
         key, is_service = job.object.key, self._lifecycle.workload_kind == DEPLOYMENT
-        # Read first: a pod that the cache receives meanwhile then counts as unknown, and no worker is started.
+        # Read the pods before the children. A pod that reaches the cache in between is then missing from `known`,
+        # so `_confirm` cancels the reconcile before any worker is started.
         pods = self.by_job.find(POD, key)
         kinds = [POD, SERVICE, *([DEPLOYMENT] if is_service else [])]
         kinds += [AUTOSCALER] if is_service and context.serves(AUTOSCALER) else []
@@ -234,7 +237,10 @@ class JobReconciler(Generic[S]):
         )
 
     def _confirm(self, snapshot: JobSnapshot, context: Context, *, starts_workers: bool) -> None:
-        """Raise Cancelled if the caches lag: a worker must not start for a job that is gone, or beside an old one."""
+        """Check the snapshot against the API server, and raise Cancelled if the caches are stale.
+
+        With a stale cache, we could start a worker for a job that has been deleted, or while an old worker still runs.
+        """
         job, phase = snapshot.job, self._lifecycle.phase
         try:
             live = context.client.resource(self._kind.resource).get(job.object.key)
@@ -251,18 +257,23 @@ class JobReconciler(Generic[S]):
                 raise Cancelled("the cache lacks a pod of the job")
 
     def _write_others(self, job: Job[S], plan: Plan, context: Context) -> _Failure | None:
-        """Write the Model's status, or delete the expired job. Events do not shorten the wait after a failure."""
+        """Write the Model's status, or delete the expired job. Return the failure, if any.
+
+        After a failure, the write is not retried until its backoff has elapsed, even if events cause more reconciles.
+        """
         key, last = job.object.key, self._failed.get(job.object.key)
         if last is not None and self._clock.now() < last.due and (plan.model_status or plan.is_expired):
             return last
         try:
-            with suppress(NotFoundError, ConflictError):  # the event of that change causes another reconcile
+            # These errors mean that the object has changed, and the event for that change triggers another reconcile.
+            with suppress(NotFoundError, ConflictError):
                 if plan.model_status is not None:
                     context.client.resource(MODEL).patch(*plan.model_status, subresource="status")
                 if plan.is_expired:
                     context.client.resource(self._kind.resource).delete(key, uid=job.uid)
         except InformersError as error:
-            # The text may have a request id. Keep the first error of a type, so that the status stays the same.
+            # The message may contain a request ID that differs each time. Keep the first error of the same type, so
+            # that the status does not change with every retry.
             first = last.write.error if last is not None and type(last.write.error) is type(error) else error
             write = FailedWrite("delete", job.kind, key, first, persistent=last is not None)
             if plan.model_status is not None:
@@ -287,7 +298,7 @@ class JobReconciler(Generic[S]):
 
     def _report_invalid(self, seen: Object, problem: Problem, now: str, context: Context) -> None:
         def status(stored: Mapping[str, Any]) -> StatusChange:
-            conditions, events = self._lifecycle.refuse(stored.get("conditions") or (), problem, now)
+            conditions, events = self._lifecycle.reject(stored.get("conditions") or (), problem, now)
             return StatusChange({"observedGeneration": seen.generation, **problem_fields(problem)}, conditions, events)
 
         update_status(context, self._recorder, seen, status)
@@ -310,7 +321,7 @@ def _dry_run(context: Context, pod: Mapping[str, Any]) -> str | None:
 
 
 def _write_problem(children: Children, absent: Sequence[tuple[GroupVersionKind, str]], job: Job[Any]) -> Problem | None:
-    """What the status says about the children that are not as they were named."""
+    """Return the problem to report if some of the desired children could not be written or do not exist."""
     if children.failed_writes or not absent:
         return combine(map(problems.of_failed_write, children.failed_writes))
     names = ", ".join(f"{kind.kind} {name}" for kind, name in absent)

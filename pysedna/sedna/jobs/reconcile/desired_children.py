@@ -1,8 +1,8 @@
-"""Which children a reconcile names. Pure.
+"""Computes the desired children that a reconcile passes to `apply_children`. Does no I/O.
 
-A manifest is named for a child that is to be created, and the stored child for one that stays. A child that is not
-named is deleted. Running workers are never compared with their manifests, which also depend on the release of the
-manager: only their spec hash counts.
+For a child that must be created, the desired object is its manifest. For a child that stays, the desired object is the
+stored child itself. A child that is not desired is deleted. Running workers are compared by their spec hash only, and
+never with their manifests, because the manifests can change with each release of the manager.
 """
 
 from __future__ import annotations
@@ -25,29 +25,36 @@ ByName: TypeAlias = Mapping[str, Mapping[str, Any]]
 """Manifests and stored children of one kind, by name."""
 
 
-def pods(wanted: ByName, live: Mapping[str, Object], observed: Observed, job: Job[Any]) -> ByName:
-    """The pods that are up to date and, when no old pod is left, the missing ones.
+def pods(planned: ByName, live: Mapping[str, Object], observed: Observed, job: Job[Any]) -> ByName:
+    """Return the pods that are up to date and, once no old pod is left, the manifests of the missing pods.
 
-    Old workers would talk to the new ones, because the address of the job's Service does not change.
+    New pods wait for the old pods to stop. Otherwise old workers would talk to new workers, because the address of the
+    job's Service does not change.
     """
-    kept = {name: pod for name, pod in live.items() if name in wanted and _is_current(pod, wanted[name], job)}
+    kept = {name: pod for name, pod in live.items() if name in planned and _is_current(pod, planned[name], job)}
     has_old = len(kept) < len(live) or observed.earlier or any(_is_leaving(pod, job) for pod in kept.values())
-    return kept if has_old else {**wanted, **kept}
+    return kept if has_old else {**planned, **kept}
 
 
-def deployments_of(wanted: ByName, names: Container[str], observed: Observed, job: Job[Any]) -> ByName:
-    """The Deployments of the workers with these `names`. One that cannot be built now stays as it is."""
+def deployments_of(planned: ByName, names: Container[str], observed: Observed, job: Job[Any]) -> ByName:
+    """Return the desired Deployments, given the `names` of the Deployments that the spec asks for.
+
+    An existing Deployment stays as it is if its manifest cannot be built at the moment.
+    """
     live = {name: found for name, found in observed.of(DEPLOYMENT).items() if name in names}
-    new = {name: manifest for name, manifest in wanted.items() if not old_pods(manifest, observed, job)}
+    new = {name: manifest for name, manifest in planned.items() if not old_pods(manifest, observed, job)}
     if any(name not in names and not found.deletion_timestamp for name, found in observed.of(DEPLOYMENT).items()):
-        new = {}  # deletions come first: the library keeps an old Deployment for as long as a new one is refused
+        # Delete obsolete Deployments before creating new ones. If both happened at once, `apply_children` would keep
+        # the obsolete Deployment for as long as a new one is rejected.
+        new = {}
     return new | {
-        name: _updated(found, wanted[name], observed, job) if name in wanted else found for name, found in live.items()
+        name: _updated(found, planned[name], observed, job) if name in planned else found
+        for name, found in live.items()
     }
 
 
 def _updated(live: Object, manifest: Mapping[str, Any], observed: Observed, job: Job[Any]) -> Mapping[str, Any]:
-    """The Deployment as it should be. If its node has no room for the new pod, the old one has to stop first."""
+    """Return the updated Deployment. If the node has no room for the new pod, switch to the strategy Recreate."""
     updated = deployments.update(live, manifest, job.kind)
     if updated is not live or deployments.is_recreated(live):
         return updated
@@ -58,10 +65,10 @@ def _updated(live: Object, manifest: Mapping[str, Any], observed: Observed, job:
 
 
 def old_pods(manifest: Mapping[str, Any], observed: Observed, job: Job[Any]) -> list[Object]:
-    """The pods that must stop before this Deployment is created.
+    """Return the pods that must stop before this Deployment is created.
 
-    A Deployment with the strategy Recreate waits for its own old pods only. After it was deleted, or its service, the
-    next one does not know about them.
+    A Deployment with the strategy Recreate waits only for its own old pods. If the Deployment or its Sedna service was
+    deleted and is created again, the new Deployment does not know about the pods of its predecessor.
     """
     if not deployments.is_recreated(manifest) or manifest["metadata"]["name"] in observed.of(DEPLOYMENT):
         return []
@@ -71,25 +78,29 @@ def old_pods(manifest: Mapping[str, Any], observed: Observed, job: Job[Any]) -> 
 
 
 def children(planned: Children, observed: Observed) -> dict[GroupVersionKind, ByName]:
-    """All children to name: those of a plan whose names are free, the kinds that it leaves out, and all Services."""
-    named = {**observed.owned, **planned, SERVICE: {**observed.of(SERVICE), **planned.get(SERVICE, {})}}
+    """Return all desired children, given the children of a plan.
+
+    Existing children are kept if the plan leaves out their kind, and existing Services are always kept. A planned child
+    is skipped if another object already has its name.
+    """
+    desired = {**observed.owned, **planned, SERVICE: {**observed.of(SERVICE), **planned.get(SERVICE, {})}}
     return {
-        kind: {name: child for name, child in named[kind].items() if (kind, name) not in observed.taken}
+        kind: {name: child for name, child in desired[kind].items() if (kind, name) not in observed.taken}
         for kind in (SERVICE, DEPLOYMENT, AUTOSCALER, POD)
         if kind in observed.owned
     }
 
 
-def new(named: Children, observed: Observed) -> list[tuple[GroupVersionKind, str]]:
-    """Kind and name of the children that are to be created."""
-    return [(kind, name) for kind, each in named.items() for name in each if name not in observed.of(kind)]
+def new(desired: Children, observed: Observed) -> list[tuple[GroupVersionKind, str]]:
+    """Return the kind and name of each desired child that does not exist yet."""
+    return [(kind, name) for kind, each in desired.items() for name in each if name not in observed.of(kind)]
 
 
-def changes(named: Children, observed: Observed, job: Job[Any]) -> bool:
-    """Whether naming these children deletes one, or gives one another spec of the job."""
+def changes(desired: Children, observed: Observed, job: Job[Any]) -> bool:
+    """Return whether applying these children would delete an existing child or update it to another spec."""
 
     def is_changed(kind: GroupVersionKind, live: Object) -> bool:
-        child = named.get(kind, {}).get(live.name)
+        child = desired.get(kind, {}).get(live.name)
         if child is not None and kind in (SERVICE, AUTOSCALER):
             return labels.spec_hash_of(live, job.kind) != _hash(child, job)
         return child is not live and live.deletion_timestamp is None
@@ -97,19 +108,26 @@ def changes(named: Children, observed: Observed, job: Job[Any]) -> bool:
     return any(is_changed(kind, live) for kind, each in observed.owned.items() for live in each.values())
 
 
-def names_taken(wanted: Children, observed: Observed, job: Job[Any]) -> list[Problem]:
-    """Names of children that other objects have. Pods of an earlier job are reported by `old_workers`."""
+def names_taken(planned: Children, observed: Observed, job: Job[Any]) -> list[Problem]:
+    """Return a problem for each desired child whose name another object already has.
+
+    The pods of an earlier job of the same name are left out, because `old_workers` reports them.
+    """
     earlier = {(POD, pod.name) for pod in observed.earlier}
     return [
         name_taken(kind, observed.taken[kind, name], job)
-        for kind, manifests in wanted.items()
+        for kind, manifests in planned.items()
         for name in manifests
         if (kind, name) in observed.taken and (kind, name) not in earlier
     ]
 
 
 def _is_current(pod: Object, manifest: Mapping[str, Any], job: Job[Any]) -> bool:
-    """Whether a pod runs the spec, is selected by its Service, and has not ended for an eviction."""
+    """Return whether a pod can be kept.
+
+    The pod must have the desired spec hash and model commit, be selected by its Service, and not have ended because
+    of an eviction.
+    """
     return (
         labels.spec_hash_of(pod, job.kind) == _hash(manifest, job)
         and labels.is_selected(pod, job, manifest["metadata"]["labels"][labels.type_label(job.kind)])
@@ -119,7 +137,10 @@ def _is_current(pod: Object, manifest: Mapping[str, Any], job: Job[Any]) -> bool
 
 
 def _is_leaving(pod: Object, job: Job[Any]) -> bool:
-    """Whether a pod of an older spec is still stopping. The spec may have been changed back to it meanwhile."""
+    """Return whether a pod of an older generation of the job is still terminating.
+
+    Such a pod can have the current spec hash, if the spec was changed and then changed back.
+    """
     return pod.deletion_timestamp is not None and may_run(pod) and labels.generation_of(pod) < job.generation
 
 

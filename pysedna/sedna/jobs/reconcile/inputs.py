@@ -1,11 +1,12 @@
-"""What the Models and Datasets of a job mean for its workers. Pure.
+"""Applies the Models and Datasets of a job to its workers. Does no I/O.
 
-- A worker that serves follows its Model: the Model's location is part of its spec hash, so an edit replaces it.
-- The workers of one run must agree on their inputs, so a pod that is created later gets what the run has started with.
-  For a model on a hub, that includes the commit. The job records the inputs in `status.inputs`. Its pods also record
-  them in an annotation, because Sedna's own CustomResourceDefinitions drop that field, and because a status must not
-  show the credentials in a URL.
-- A worker that reads a Dataset from the disk of a node is placed there, unless its template says where it runs.
+- A worker that serves a Model is replaced when the Model's location is edited, because the location is part of the
+  worker's spec hash.
+- All workers of one run must use the same inputs, so a pod that is created later gets the inputs that the run started
+  with. For a model on a hub, that includes the commit. The job records the inputs in `status.inputs`. The pods also
+  record the inputs in an annotation, because Sedna's own CustomResourceDefinitions drop that status field, and because
+  a status must not show the credentials in a URL.
+- A worker that reads a Dataset from the disk of a node is pinned to that node, unless its template says where it runs.
 """
 
 from __future__ import annotations
@@ -39,12 +40,12 @@ from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
 
 _FIELDS = {"Model": ("url", "format", "credential_name"), "Dataset": ("url", "format", "credential_name", "node_name")}
 _JSON_NAMES = {"url": "url", "format": "format", "credential_name": "credentialName", "node_name": "nodeName"}
-_Location = dict[str, str | None]  # those fields of a spec
-_Locations = dict[str, _Location]  # by a key such as "Model small"
+_Location = dict[str, str | None]  # the values of the `_FIELDS` in the spec of a Model or Dataset
+_Locations = dict[str, _Location]  # keyed by kind and name, such as "Model small"
 
 
 def with_inputs(snapshot: JobSnapshot) -> JobSnapshot:
-    """Return the snapshot with workloads and references that follow the rules above."""
+    """Return the snapshot with the rules in the module docstring applied to its workloads and references."""
     together = [workload for workload in snapshot.workloads if workload.kind == POD and not workload.worker.independent]
     if together:
         snapshot = _keep_inputs(snapshot, together[0])
@@ -53,7 +54,7 @@ def with_inputs(snapshot: JobSnapshot) -> JobSnapshot:
 
 
 def away_from_dataset(snapshot: JobSnapshot) -> Problem | None:
-    """Return a warning about the pods that look for a Dataset on another node than its own."""
+    """Return a warning about pods that read a Dataset from a node's disk, but run on a different node."""
     return combine(
         Problem(AWAY_FROM_DATASET, f"pod {pod.name} is on node {node}, but Dataset {name} is on node {home}")
         for workload in snapshot.workloads
@@ -64,12 +65,12 @@ def away_from_dataset(snapshot: JobSnapshot) -> Problem | None:
 
 
 def models_hash(spec_hash: str) -> str:
-    """Return the part of a spec hash that stands for the Models; empty unless the worker serves Models."""
+    """Return the suffix of a spec hash that covers the Models. The suffix is empty unless the worker serves Models."""
     return spec_hash.partition("-")[2]
 
 
 def downloaded_models(pods: Iterable[Object], kind: str) -> list[dict[str, Any]] | None:
-    """Return the value of `status.models` for these pods of a job of this kind; None if they have no hub's model."""
+    """Return the value of `status.models` for a job's pods, or None if no pod has downloaded a model from a hub."""
     found = {
         (labels.worker_of(pod.labels, kind)[0] or "", url, report.commit, report.is_offline)
         for pod in pods
@@ -83,7 +84,7 @@ def downloaded_models(pods: Iterable[Object], kind: str) -> list[dict[str, Any]]
 
 
 def _keep_inputs(snapshot: JobSnapshot, first: Workload) -> JobSnapshot:
-    """Replace the locations of Models and Datasets by those with which the run has started."""
+    """Return the snapshot with the Models and Datasets at the locations that they had when the run started."""
     job, found = snapshot.job, snapshot.references
     every = [input_ for workload in snapshot.workloads for input_ in workload.worker.inputs]
     pods = [
@@ -103,7 +104,8 @@ def _keep_inputs(snapshot: JobSnapshot, first: Workload) -> JobSnapshot:
     for key, location in started.items():
         if key in changed or in_job[key].commit:
             found = _with_object(found, key, location, in_job[key].commit)
-    # The Dataset of a trainer must outlast its pod. Only the first pod records all, or the size would be quadratic.
+    # Each pod records its own inputs. The first pod also records the inputs of all other workers, so that a trainer's
+    # Dataset is still known after the trainer's pod is gone. If every pod did so, the total size would be quadratic.
     workloads = [
         _record(
             workload,
@@ -125,7 +127,10 @@ def _keep_inputs(snapshot: JobSnapshot, first: Workload) -> JobSnapshot:
 def _with_object(
     found: ResolvedReferences, key: str, location: _Location | None, commit: str | None
 ) -> ResolvedReferences:
-    """Return the references with a Model or Dataset as it was. A commit replaces the revision, which may have moved."""
+    """Return the references with one Model or Dataset set back to its recorded location.
+
+    If a commit is given, it replaces the revision in the URL, because a branch or tag may have moved since.
+    """
     kind, name = key.split(" ", 1)
     obj: Any = Problem(
         INPUTS_CHANGED,
@@ -150,7 +155,7 @@ def _recorded_in_pods(pods: Iterable[Object]) -> _Locations:
     for pod in pods:
         with suppress(msgspec.DecodeError):  # an adopted pod has no record
             recorded |= msgspec.json.decode(pod.annotations.get(labels.INPUTS, ""), type=_Locations)
-    # Anyone who may edit a pod can edit its record.
+    # Validate the records, because anyone who may edit a pod can edit its annotation.
     return {key: location for key, location in recorded.items() if _is_valid(key, location)}
 
 
@@ -159,7 +164,7 @@ def _is_valid(key: str, location: _Location) -> bool:
 
 
 def _recorded_in_job(job: Job[Any], spec_hash: str) -> dict[str, RunInput]:
-    """Return the inputs in the status by their keys, unless they belong to the run of another spec."""
+    """Return the entries of `status.inputs` by key. Return no entries if they were recorded for another spec hash."""
     try:
         record = msgspec.convert(job.status.get("inputs"), RunInputs)
     except msgspec.ValidationError:
@@ -168,7 +173,11 @@ def _recorded_in_job(job: Job[Any], spec_hash: str) -> dict[str, RunInput]:
 
 
 def _entry(key: str, location: _Location, commit: str | None) -> RunInput:
-    """Return the job's record of a location. The query may hold a signature or choose the file, so its hash is kept."""
+    """Return the entry of `status.inputs` for a location.
+
+    The query of the URL may contain a signature, so it is redacted. But the query may also select the file, so its hash
+    is stored to detect changes.
+    """
     kind, name = key.split(" ", 1)
     fields: dict[str, Any] = dict(location)
     if not fields["url"].startswith("/"):
@@ -179,14 +188,18 @@ def _entry(key: str, location: _Location, commit: str | None) -> RunInput:
 
 
 def _restored(entry: RunInput, now: _Location | None) -> _Location | None:
-    """Return the location in the job's record; None if the record lacks a part of the URL that the object has lost."""
+    """Return the location that an entry of `status.inputs` records.
+
+    If the recorded URL is redacted, the full URL is taken from `now`, the object's current location. Return None if
+    that is impossible because the object is gone or has a different URL.
+    """
     location = {field: getattr(entry, field) for field in _FIELDS[entry.kind]}
     if REDACTED not in entry.url:
         return location
     current = _entry(f"{entry.kind} {entry.name}", now, None) if now is not None else None
     if now is None or current is None or (current.url, current.query_hash) != (entry.url, entry.query_hash):
         return None
-    return {**location, "url": now["url"]}  # perhaps with a new password
+    return {**location, "url": now["url"]}  # the current URL may have a newer password than the run started with
 
 
 def _keys(inputs: Iterable[Input]) -> list[str]:
@@ -219,7 +232,10 @@ def _place(workload: Workload, snapshot: JobSnapshot) -> Workload:
 
 
 def _dataset_nodes(workload: Workload, found: ResolvedReferences) -> dict[str, str]:
-    """The nodes of the worker's Datasets by name, without those in a store, which any node can read."""
+    """Return the node of each of the worker's Datasets, by Dataset name.
+
+    Datasets in remote storage are left out, because any node can read them.
+    """
     return {
         dataset.metadata.name: dataset.spec.node_name
         for input_ in workload.worker.inputs
@@ -240,7 +256,8 @@ def _follow_models(workload: Workload, snapshot: JobSnapshot) -> Workload:
     ]
     if len(locations) == len(models):
         return replace(workload, spec_hash=f"{workload.spec_hash}-{labels.spec_hash(locations)}")
-    # A Model was deleted. The worker that has loaded it stays up to date for as long as its own spec is the same.
+    # A Model was deleted. Keep the spec hash of the existing worker, which has already loaded the Model, so that the
+    # worker is not replaced unless its own spec changes.
     live = [deployments.template_hash(found, kind) for found in observed.of(DEPLOYMENT).values()]
     live += [labels.spec_hash_of(pod, kind) for pod in observed.of(POD).values()]
     return next((replace(workload, spec_hash=old) for old in live if old.startswith(workload.spec_hash)), workload)

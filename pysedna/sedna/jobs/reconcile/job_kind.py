@@ -23,16 +23,16 @@ S = TypeVar("S", bound=Base)
 @checked
 @dataclass(frozen=True, slots=True)
 class JobOptions:
-    """What an operator sets for all jobs of a manager.
+    """The settings that apply to all jobs of a manager.
 
     :param local_controller_server: the address at which workers reach the local controller of their node (LC_SERVER).
-    :param local_controller_root: where local controllers see the file system of their node; empty if they run outside
-        of a container.
+    :param local_controller_root: the directory at which local controllers have mounted the file system of their node.
+        Empty if they run outside of a container.
     :param knowledge_base_server: the address of the knowledge base of lifelong learning (KB_SERVER).
     :param storage_initializer_image: the image of the init container that downloads models and data.
-    :param hub_image: the same for `hf://` URLs.
+    :param hub_image: the image of the init container that downloads `hf://` URLs.
     :param workers: how many jobs of the same kind are reconciled at the same time.
-    :param host_paths: the paths of nodes that jobs may use.
+    :param host_paths: the paths on nodes that jobs may use.
     :param reserved_accounts: service accounts that workers may not use, as `NAMESPACE:NAME`, or `NAME` for any
         namespace.
     """
@@ -53,11 +53,13 @@ class JobKind(Generic[S]):
     """One kind of job.
 
     :param name: the kind in the API, such as "ReidJob".
-    :param api_version: its group and version.
-    :param spec: the type into which its spec is decoded.
+    :param api_version: the API group and version of the kind.
+    :param spec: the type into which the spec of a job is decoded.
     :param lifecycle: whether the workers run to completion or keep running.
-    :param workers: lists the workers of a job. It is called once per reconcile, and for an invalid spec too.
-    :param check: says what is wrong with a job, apart from what is checked for all kinds.
+    :param workers: a function that lists the workers of a job. It is called once per reconcile, even if `check` rejects
+        the spec.
+    :param check: a function that returns what is wrong with a job, or None. It runs in addition to the checks that all
+        kinds share.
     """
 
     name: str

@@ -1,11 +1,11 @@
-"""The status of a job that runs to completion, computed from its pods. Pure.
+"""Computes the status of a job that runs to completion from its pods. Does no I/O.
 
 The job is complete when all workers that must succeed have succeeded. It has failed when the pod of a worker has
 failed and there are no retries left; with the default restart policy (OnFailure) a crash restarts the container and
 does not fail the pod. Pods that are being deleted and pods of an older spec do not count, whatever their phase.
 
-A pod that has failed is kept for its logs, and the next attempt has a new name. So the failures can be counted at any
-time, and a manager that has just started knows as much as the one before.
+A pod that has failed is kept for its logs, and the next attempt has a new name. So the failures can be counted from the
+existing pods at any time, and no count is lost when the manager restarts.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ from pysedna.sedna.jobs.reconcile.inputs import away_from_dataset, downloaded_mo
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 from workqueue.rate_limiters import exponential_delay
 
-FIRST_DELAY = 10.0  # seconds; as Kubernetes waits between the pods of a Job
+FIRST_DELAY = 10.0  # seconds; the same initial backoff as between the failed pods of a Kubernetes Job
 MAX_DELAY = 360.0
 
 
@@ -60,10 +60,10 @@ MAX_DELAY = 360.0
 class Attempts:
     """The current attempt of each worker.
 
-    - `workloads`: under the names of their current attempts
-    - `pods`: by name, without those of earlier attempts
-    - `past`: the pods of earlier attempts, which have failed
-    - `count`: how often pods have failed and containers were started again
+    - `workloads`: the workloads, each renamed to the pod name of its current attempt.
+    - `pods`: the job's pods by name, except for the pods of earlier attempts.
+    - `past`: the pods of earlier attempts, which have failed.
+    - `count`: the number of failed pods plus the number of container restarts.
     """
 
     workloads: Sequence[Workload]
@@ -72,15 +72,16 @@ class Attempts:
     count: int = 0
 
     def next_start(self, observed: Observed) -> float:
-        """The Unix time at which more pods may start: 10 s after the first failure, then twice as long, and so on."""
+        """Return the Unix time at which new pods may start. The delay starts at 10 s and doubles with each failure."""
         ends = [end for pod in self.past if (end := observed.ended.get(pod.uid)) is not None]
         return max(ends) + exponential_delay(FIRST_DELAY, len(self.past) - 1, MAX_DELAY) if ends else 0.0
 
 
 def attempts(job: Job[Any], workloads: Sequence[Workload], observed: Observed, retries: int | None) -> Attempts:
-    """The current attempts of a job whose pods may fail `retries` times; with None, there are no further attempts.
+    """Return the current attempts of a job whose pods may fail `retries` times.
 
-    A worker whose pod has failed gets another attempt, unless there were too many failures.
+    A worker whose pod has failed gets another attempt, unless there were too many failures. If `retries` is None, no
+    worker gets another attempt.
     """
     pods = observed.of(POD)
     if retries is None or not workloads:
@@ -91,7 +92,8 @@ def attempts(job: Job[Any], workloads: Sequence[Workload], observed: Observed, r
         if labels.spec_hash_of(pod, job.kind) == workloads[0].spec_hash:
             by_worker.setdefault(labels.worker_of(pod.labels, job.kind), []).append(pod)
             count += pod_state(pod) is PodState.FAILED
-            # Sedna's manager has no limit, and by default its pods restart even after they have succeeded.
+            # Do not count the restarts of an adopted pod. Sedna's Global Manager does not limit restarts, and by
+            # default its pods restart even after they have succeeded.
             count += restarts(pod) if is_active(pod) and labels.ADOPTED not in pod.annotations else 0
     current, past = [], []
     for workload in workloads:
@@ -117,18 +119,20 @@ class ConditionTypes:
     complete: str = COMPLETED
 
     def is_finished(self, conditions: Sequence[Condition]) -> bool:
-        """Whether a job is complete or has failed, for good."""
+        """Return whether a job is complete or has failed. Both states are final."""
         return is_true(conditions, self.complete) or is_true(conditions, FAILED)
 
 
 class Progress:
-    """The workers of a job by the state of their pods.
+    """The workers of a job, grouped by the state of their pods.
 
-    - `workloads` and `pods`: the current attempt of each worker, and the pods by name
-    - `missing`, `queued`, `starting`, `running`, `succeeded`: names of workers. The queued ones wait until others end
-    - `together`: whether all workers have to run at the same time
-    - `failure`: why the job has failed, if it has
-    - `delay`: seconds until the missing workers may start; `left`: until the job has failed, if it has a deadline
+    - `workloads` and `pods`: the current attempt of each worker, and the pods by name.
+    - `missing`, `queued`, `starting`, `running`, `succeeded`: the names of the workers in each state. A queued worker
+      has to wait for another worker to end, because of `parallelism`.
+    - `together`: whether all workers have to run at the same time.
+    - `failure`: why the job has failed, or None.
+    - `delay`: the seconds until the missing workers may start.
+    - `left`: the seconds until the job's deadline, or None if it has no deadline.
     """
 
     def __init__(self, snapshot: JobSnapshot) -> None:
@@ -175,7 +179,7 @@ class Progress:
 
 
 def _failure(limits: Limits, tries: Attempts, failed: Sequence[Object], left: float | None) -> Problem | None:
-    """Why a job with these failed pods has failed; None if it has not."""
+    """Return why a job with these failed pods has failed, or None if the job has not failed."""
     detail = [failure_message(pod) for pod in failed or tries.past]
     if limits.retries is not None and tries.count > limits.retries:
         message = f"pods failed or restarted more often than backoffLimit allows ({limits.retries})"
@@ -189,7 +193,7 @@ def _failure(limits: Limits, tries: Attempts, failed: Sequence[Object], left: fl
 
 
 def status(snapshot: JobSnapshot, types: ConditionTypes) -> StatusChange:
-    """The status of a job."""
+    """Compute the status of a job."""
     job, now = snapshot.job, snapshot.now
     if types.is_finished(job.conditions):
         return _final_status(job, snapshot.observed, types, now)
@@ -199,7 +203,7 @@ def status(snapshot: JobSnapshot, types: ConditionTypes) -> StatusChange:
 
 
 def _input_fields(snapshot: JobSnapshot, progress: Progress) -> dict[str, Any]:
-    """Return the fields that say what the run uses. They are left as they are while no worker has a pod."""
+    """Return the status fields `inputs` and `models`. Both are left unchanged while no worker has a pod."""
     has_pods = len(progress.missing) < len(progress.workloads) or (snapshot.problem is None and progress.starting)
     fields = {"inputs": snapshot.run_inputs, "models": downloaded_models(progress.pods.values(), snapshot.job.kind)}
     return fields if has_pods else {}
@@ -220,7 +224,7 @@ def _status_of_run(snapshot: JobSnapshot, progress: Progress, types: ConditionTy
 
 
 def pause_running(conditions: Sequence[Condition], types: ConditionTypes, now: str) -> list[Condition]:
-    """The conditions of a paused job, for which nothing checks whether the workers run."""
+    """Return the conditions of a paused job. The running condition is Unknown, because nothing checks the workers."""
     return _set_running(conditions, types, "Unknown", now=now, reason=PAUSE.reason, message=PAUSE.message)
 
 
@@ -247,7 +251,7 @@ def _has_started(progress: Progress) -> bool:
 
 
 def _wait_reason(progress: Progress) -> Problem | None:
-    """What keeps the workers from running; None if they run, apart from those whose turn comes later."""
+    """Return what keeps the workers from running, or None if all run except for those queued behind them."""
     if progress.blockers:
         message = "; ".join([*(blocker.message for blocker in progress.blockers), *progress.waits])
         return Problem(progress.blockers[0].reason, message)
@@ -265,7 +269,7 @@ def _update_running(
         return _set_running(conditions, types, False, now=now, reason=waiting.reason, message=waiting.message)
     old = find(conditions, types.running)
     if old is not None and old.get("status") == "True" and is_round(old):
-        return list(conditions)  # a local controller has reported more than we know: the current round
+        return list(conditions)  # keep the local controller's condition, which also says which round is running
     all_run = not progress.succeeded and not progress.queued
     message = "all workers are running" if all_run else f"still running: {', '.join(progress.running)}"
     return _set_running(conditions, types, True, now=now, reason="WorkersRunning", message=message)
@@ -280,7 +284,10 @@ def _set_running(
     reason: str = "",
     message: str = "",
 ) -> list[Condition]:
-    """Set our condition, as the newest of its type. The rounds that local controllers have reported stay."""
+    """Set the running condition, and make it the newest condition of its type.
+
+    Local controllers report training rounds as conditions of the same type. Those conditions are kept.
+    """
     ours = [condition for condition in conditions if not is_round(condition)]
     changed = set_condition(ours, types.running, status, now=now, reason=reason, message=message)
     if len(ours) == len(conditions):
@@ -310,7 +317,7 @@ def _failure_status(job: Job[Any], progress: Progress, end: Problem, types: Cond
 def _end(
     job: Job[Any], progress: Progress, types: ConditionTypes, phase: str, type: str, end: Problem, now: str
 ) -> tuple[dict[str, Any], list[Condition]]:
-    """The fields and conditions of a job that has just finished."""
+    """Return the status fields and conditions of a job that has just finished."""
     conditions = clear(job.conditions, PENDING, now=now)
     if find(conditions, types.running) is not None:
         conditions = _set_running(conditions, types, False, now=now)
@@ -327,7 +334,7 @@ def _end(
 
 
 def _final_status(job: Job[Any], observed: Observed, types: ConditionTypes, now: str) -> StatusChange:
-    """A finished job keeps its status, even if its pods are deleted; only `active` is recomputed."""
+    """Return the status of a finished job. Only `active` is recomputed, so deleting pods does not change the result."""
     active = sum(1 for pod in observed.of(POD).values() if is_active(pod))
     fields = {"active": active, "observedGeneration": job.generation}
     end = find(job.conditions, types.complete if is_true(job.conditions, types.complete) else FAILED) or {}

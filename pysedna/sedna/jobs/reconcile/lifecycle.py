@@ -1,4 +1,7 @@
-"""The lifecycles of jobs: run to completion, or keep running. `learning` adds rounds. Pure."""
+"""The lifecycles of jobs: run to completion, or keep running. Does no I/O.
+
+The package `learning` has a third lifecycle, for jobs that learn in rounds.
+"""
 
 from __future__ import annotations
 
@@ -37,13 +40,13 @@ from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, old_wor
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """Which children should exist now, and why others cannot.
+    """The children that should exist now, and the problem that keeps other children from being created.
 
-    :param children: see `desired_children`. The children of a kind that is left out stay as they are.
-    :param requeue_after: seconds until there is more to do, if known.
-    :param adopt: False postpones the adoption of workers that Sedna's manager has left.
-    :param is_expired: the job itself is to be deleted.
-    :param model_status: a Model, and a merge patch for its status.
+    :param children: the desired children (see `desired_children`). If a kind is left out, its children stay unchanged.
+    :param requeue_after: the seconds until the job must be reconciled again, if known.
+    :param adopt: False postpones the adoption of workers that Sedna's Global Manager has created.
+    :param is_expired: whether the job itself must be deleted.
+    :param model_status: the key of a Model, and a merge patch for the Model's status.
     """
 
     children: Children = field(default_factory=dict)
@@ -61,7 +64,7 @@ class Lifecycle(ABC):
 
     @abstractmethod
     def plan(self, snapshot: JobSnapshot) -> Plan:
-        """Return which children to name.
+        """Return the plan, which says which children are desired now.
 
         :param snapshot: a job that is not being deleted. Its `problem` is what is wrong with the spec.
         """
@@ -73,12 +76,12 @@ class Lifecycle(ABC):
         :param snapshot: the job with its latest status. Its `problem` is why a worker cannot be created.
         """
 
-    def refuse(self, conditions: Sequence[Condition], problem: Problem, now: str) -> ConditionUpdate:
+    def reject(self, conditions: Sequence[Condition], problem: Problem, now: str) -> ConditionUpdate:
         """Return the conditions of a job whose spec cannot be decoded, and the events to record.
 
         :param conditions: the stored `status.conditions`.
-        :param problem: names the invalid field.
-        :param now: the time as RFC 3339.
+        :param problem: the problem that says which field is invalid.
+        :param now: the current time in RFC 3339 format.
         """
         return report(conditions, PENDING, problem, now=now)
 
@@ -86,13 +89,16 @@ class Lifecycle(ABC):
         """Return what the status of a paused job should say.
 
         :param conditions: the stored `status.conditions`.
-        :param now: the time as RFC 3339.
+        :param now: the current time in RFC 3339 format.
         """
-        conditions, _ = self.refuse(conditions, PAUSE, now)
+        conditions, _ = self.reject(conditions, PAUSE, now)
         return StatusChange(problem_fields(PAUSE), conditions)
 
     def phase(self, conditions: Sequence[Condition]) -> object:
-        """Return a value that changes whenever the job needs other workers. Nothing is written while the cache lags.
+        """Return a value that changes whenever the job needs a different set of workers.
+
+        The reconciler compares the phase of the cached job with the phase of the job on the server. If they differ, the
+        cache is stale, and nothing is written.
 
         :param conditions: `status.conditions`, from the cache or from the server.
         """
@@ -101,12 +107,13 @@ class Lifecycle(ABC):
 
 @dataclass(frozen=True, slots=True)
 class RunsToCompletion(Lifecycle):
-    """One pod per worker. The job is complete when they have succeeded, and has failed when one of them has.
+    """One pod per worker. The job is complete when the workers have succeeded, and fails when a worker fails.
 
-    The workers belong together: none is created before all can be, and all are replaced when one of them changes. A job
-    whose spec is a `JobWorker` has the limits and retries of a Kubernetes Job (`pkg/controller/job`).
+    The workers are treated as a group. No pod is created until the manifests of all pods can be built, and all pods are
+    replaced when one worker changes. A job whose spec is a `JobWorker` has the limits and retries of a Kubernetes Job
+    (`pkg/controller/job`).
 
-    :param types: the conditions that say that the job runs, and that it is complete.
+    :param types: the condition types that say that the job is running, and that it is complete.
     """
 
     types: ConditionTypes = field(default_factory=ConditionTypes)
@@ -118,26 +125,26 @@ class RunsToCompletion(Lifecycle):
         progress = job_status.Progress(snapshot)
         if progress.failure or progress.complete:
             return Plan()
-        wanted, problems = snapshot.manifests(progress.workloads)
+        manifests, problems = snapshot.manifests(progress.workloads)
         problem = snapshot.problem or combine(list(problems.values()))
         if problem is not None:
             return Plan(problem=problem if progress.missing else None, requeue_after=progress.left)
         later = set(progress.missing if progress.delay else progress.queued) - progress.pods.keys()
-        wanted = {**wanted, POD: {name: pod for name, pod in wanted[POD].items() if name not in later}}
+        manifests = {**manifests, POD: {name: pod for name, pod in manifests[POD].items() if name not in later}}
         past = {name: pod for name, pod in observed.of(POD).items() if name not in progress.pods}
         old = old_workers(observed.earlier) if progress.missing else []
         waits = [wait for wait in (progress.delay if progress.missing else None, progress.left) if wait]
         return Plan(
             {
-                SERVICE: wanted[SERVICE],
-                POD: {**past, **desired_children.pods(wanted[POD], progress.pods, observed, job)},
+                SERVICE: manifests[SERVICE],
+                POD: {**past, **desired_children.pods(manifests[POD], progress.pods, observed, job)},
             },
-            combine([*old, *names_taken(wanted, observed, job)]),
+            combine([*old, *names_taken(manifests, observed, job)]),
             min(waits, default=None),
         )
 
     def _clean_up(self, job: Job[Any], observed: Observed, now: float) -> Plan:
-        """Stops workers that still run, keeps the other pods for their logs, and deletes an expired job."""
+        """Plan for a finished job: stop its workers, keep ended pods for their logs, and delete it after its TTL."""
         kept = limits_of(job.spec).ttl_seconds
         ended = find(job.conditions, FAILED if is_true(job.conditions, FAILED) else self.types.complete) or {}
         end = unix_time(ended.get("lastTransitionTime"), None)
@@ -167,22 +174,22 @@ class KeepsRunning(Lifecycle):
         job, workloads, observed = snapshot.job, snapshot.workloads, snapshot.observed
         if snapshot.problem is not None:
             return Plan(problem=snapshot.problem)
-        wanted, problems = snapshot.manifests(workloads)
+        manifests, problems = snapshot.manifests(workloads)
         waiting = [
             Problem(problem.reason, f"{workload.worker.type} worker: {problem.message}")
             for workload in workloads
             if (problem := problems.get(workload.name)) is not None
             if workload.name in snapshot.rollout.held or not _is_current(workload, observed, job)
         ]
-        old = [pod for manifest in wanted[DEPLOYMENT].values() for pod in old_pods(manifest, observed, job)]
-        unserved = no_autoscaling(() if AUTOSCALER in observed.owned else wanted[AUTOSCALER])
-        problem = combine([*waiting, *old_workers(old), *names_taken(wanted, observed, job), unserved])
-        named = desired_children.deployments_of(
-            wanted[DEPLOYMENT], {workload.name for workload in workloads}, observed, job
+        old = [pod for manifest in manifests[DEPLOYMENT].values() for pod in old_pods(manifest, observed, job)]
+        unserved = no_autoscaling(() if AUTOSCALER in observed.owned else manifests[AUTOSCALER])
+        problem = combine([*waiting, *old_workers(old), *names_taken(manifests, observed, job), unserved])
+        desired = desired_children.deployments_of(
+            manifests[DEPLOYMENT], {workload.name for workload in workloads}, observed, job
         )
         kept = {name: pod for name, pod in observed.of(POD).items() if name in problems}
-        adopted = {**kept, **desired_children.pods(wanted[POD], observed.of(POD), observed, job)}
-        return Plan({**wanted, DEPLOYMENT: named, POD: adopted}, problem)
+        adopted = {**kept, **desired_children.pods(manifests[POD], observed.of(POD), observed, job)}
+        return Plan({**manifests, DEPLOYMENT: desired, POD: adopted}, problem)
 
     def status(self, snapshot: JobSnapshot) -> StatusChange:
         return service_status.status(snapshot)
@@ -193,7 +200,7 @@ class KeepsRunning(Lifecycle):
 
 
 def _is_current(workload: Workload, observed: Observed, job: Job[Any]) -> bool:
-    """Whether the Deployment has the template that the spec asks for, so that nothing needs to be created."""
+    """Return whether the Deployment has the template that the spec asks for, so that nothing needs to be created."""
     live = observed.of(DEPLOYMENT).get(workload.name)
     return (
         live is not None

@@ -1,6 +1,7 @@
 """The objects that a reconcile finds for a job.
 
-The library says which objects are children of the job. Those that an earlier job of its name has left do not count.
+`Context.children` returns the children of the job. Objects that an earlier job of the same name has left are not
+counted as children.
 """
 
 from __future__ import annotations
@@ -23,14 +24,14 @@ from pysedna.sedna.jobs.children.workload import Children, Workload, manifests
 class Observed:
     """The live objects that concern a job.
 
-    - `owned`: its children by kind and name. It lacks the kinds that the cluster does not serve
-    - `taken`: objects of other owners under names that the job needs
-    - `pods`: the pods that were made for the job, also those that have lost their owner
-    - `download_pods`: its pods that only download, by name. They are in neither `owned` nor `pods`
-    - `earlier`: pods that may still run for an earlier job of the same name
-    - `known`: the uids of all pods whose labels name the job
-    - `ended`: by uid, the Unix time at which this manager first saw that a pod had ended. The times in the status of a
-      pod are of no use for that, because they come from the clock of its node
+    - `owned`: the job's children by kind and name. Kinds that the cluster does not serve are left out.
+    - `taken`: objects that do not belong to the job, but have names that the job's children need.
+    - `pods`: the pods that were created for the job, including pods that have lost their owner reference.
+    - `download_pods`: the job's download pods, by name. They are in neither `owned` nor `pods`.
+    - `earlier`: pods that may still be running for an earlier job of the same name.
+    - `known`: the UIDs of all pods that are labeled with the job's name.
+    - `ended`: for each pod UID, the Unix time at which this manager first saw that the pod had ended. We do not use the
+      timestamps in the pod's status, because they come from the clock of the pod's node.
     """
 
     owned: Mapping[GroupVersionKind, Mapping[str, Object]] = field(default_factory=dict)
@@ -42,11 +43,11 @@ class Observed:
     download_pods: Mapping[str, Object] = field(default_factory=dict)
 
     def of(self, kind: GroupVersionKind) -> Mapping[str, Object]:
-        """The job's children of one kind, by name."""
+        """Return the job's children of one kind, by name."""
         return self.owned.get(kind, {})
 
     def pods_of(self, workload: Workload, job: Job[Any]) -> list[Object]:
-        """The pods of a workload, up to date or not."""
+        """Return the pods of a workload, whether or not they are up to date."""
         if workload.kind == POD:
             pod = self.of(POD).get(workload.name)
             return [pod] if pod is not None else []
@@ -57,11 +58,11 @@ class Observed:
 
 @dataclass(frozen=True, slots=True)
 class Rollout:
-    """The replacements of workers that wait for downloads; see `rollouts`.
+    """The workers whose replacement has to wait for a download. See `rollouts`.
 
     :param held: the names of the workloads that must stay as they are, each with the reason.
-    :param download_pods: the desired pods that download, by name.
-    :param requeue_after: seconds until such a pod that has failed is replaced.
+    :param download_pods: the desired download pods, by name.
+    :param requeue_after: the seconds until a failed download pod is tried again.
     """
 
     held: Mapping[str, Problem] = field(default_factory=dict)
@@ -74,14 +75,15 @@ class JobSnapshot:
     """All that a reconcile knows about a job.
 
     :param workloads: the pods or Deployments that the spec asks for.
-    :param references: the Models, Datasets and Secrets that they refer to.
+    :param references: the Models, Datasets and Secrets that the workloads refer to.
     :param observed: the children that exist.
-    :param now: the time as RFC 3339.
-    :param problem: what keeps workers from being created: a mistake in the spec or, once the plan is executed, whatever
-        has stood in its way.
-    :param outdated: names the Models and Datasets that were edited during the run. `references` has them as they were.
-    :param run_inputs: the value for `status.inputs` once the run has started; None if the job needs no such record.
-    :param rollout: the workers that are not replaced yet, because the model of a successor has not been downloaded.
+    :param now: the current time in RFC 3339 format.
+    :param problem: what keeps workers from being created. Before the plan is executed, this is a mistake in the spec.
+        Afterwards, it is whatever kept the plan from being carried out.
+    :param outdated: a warning that lists the Models and Datasets that were edited during the run. `references` holds
+        these objects as they were when the run started.
+    :param run_inputs: the value for `status.inputs` once the run has started, or None if the job needs no such record.
+    :param rollout: the workers that are not replaced yet, because their new model has not been downloaded.
     """
 
     job: Job[Any]
@@ -95,7 +97,7 @@ class JobSnapshot:
     rollout: Rollout = field(default_factory=Rollout)
 
     def manifests(self, workloads: Sequence[Workload]) -> tuple[Children, dict[str, Problem]]:
-        """Return the children for these workloads, and by name why others cannot be created or replaced now."""
+        """Return the manifests for these workloads, and the problem of each workload that cannot be applied now."""
         children, reasons = manifests(self.job, workloads, self.references)
         held = [workload for workload in workloads if workload.name in self.rollout.held]
         ready = {kind: dict(each) for kind, each in children.items()}
@@ -105,19 +107,19 @@ class JobSnapshot:
 
 
 def is_for(child: Object, job: Job[Any]) -> bool:
-    """Whether an object was made for this job, and not for an earlier one of the same name."""
+    """Return whether an object was created for this job, and not for an earlier job of the same name."""
     owned = child.controller is not None and child.controller.uid == job.uid
     return owned or child.labels.get(labels.uid_label(job.kind)) == job.uid
 
 
 def old_workers(pods: Sequence[Object]) -> list[Problem]:
-    """The problem of pods that must stop before new workers start, if there are any."""
+    """Return a list with the problem that new workers are waiting for these pods to stop. Empty without pods."""
     detail = "; ".join(lingering_message(pod) for pod in pods)
     return [Problem(problems.OLD_WORKERS, f"waiting for old workers to stop: {detail}")] if detail else []
 
 
 def name_taken(kind: GroupVersionKind, child: Object, job: Job[Any]) -> Problem:
-    """The problem of a name that the job needs and that another object has."""
+    """Return the problem to report when `child` already has a name that the job needs."""
     owner = child.controller
     of_earlier = owner is not None and (owner.kind, owner.name) == (job.kind, job.name)
     if child.deletion_timestamp is not None or of_earlier:
@@ -129,7 +131,10 @@ def name_taken(kind: GroupVersionKind, child: Object, job: Job[Any]) -> Problem:
 
 
 def edge_nodes(snapshot: JobSnapshot) -> Sequence[str]:
-    """The nodes of the workers at the edge: those that the templates name, or else those that the pods are bound to."""
+    """Return the nodes of the workers that have `at_edge` set.
+
+    The node is the `nodeName` in the worker's template. Without one, the nodes of the worker's pods are used.
+    """
     job = snapshot.job
     nodes: dict[str, None] = {}
     for workload in snapshot.workloads:
@@ -141,6 +146,7 @@ def edge_nodes(snapshot: JobSnapshot) -> Sequence[str]:
             continue
         for pod in snapshot.observed.pods_of(workload, job):
             bound = node_name(pod)
-            if bound and labels.spec_hash_of(pod, job.kind) in (workload.spec_hash, ""):  # "": adopted Deployment
+            # The pods of an adopted Deployment have an empty spec hash.
+            if bound and labels.spec_hash_of(pod, job.kind) in (workload.spec_hash, ""):
                 nodes[bound] = None
     return list(nodes)

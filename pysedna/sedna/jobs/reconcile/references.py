@@ -1,6 +1,7 @@
-"""The controller of Models and Datasets: says whether jobs can use them.
+"""The controller of Models and Datasets, which reports in their status whether jobs can use them.
 
-Jobs check the same when they start their workers. Here it is reported as soon as the object exists.
+A job does the same checks when it starts its workers. This controller reports a problem earlier, as soon as the Model
+or Dataset is created.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ from pysedna.sedna.jobs.reconcile.job_kind import JobOptions
 
 @dataclass(frozen=True, slots=True)
 class Readiness:
-    """The condition Ready, and other `fields` of the status. `requeue_after`: seconds until the next check."""
+    """The content of the condition Ready, other status `fields`, and the seconds until the next check."""
 
     status: bool | Literal["Unknown"]
     reason: str
@@ -43,7 +44,7 @@ class Readiness:
 USABLE = Readiness(True, "Usable", "jobs can refer to it; whether the file exists is not checked")
 
 Check = Callable[[Object, Mapping[str, Any]], Readiness]
-"""Judges an object whose URL and Secret are valid, given its latest status."""
+"""A function that returns the Readiness of an object, given its latest status. The URL and Secret are already valid."""
 
 
 def add_reference_controller(
@@ -54,7 +55,10 @@ def add_reference_controller(
     *,
     options: JobOptions | None,
 ) -> Controller:
-    """Add the controller of Models or Datasets to a manager. `reference`: how a worker refers to one of that name."""
+    """Add the controller of Models or Datasets to a manager.
+
+    :param reference: a function that returns the Input with which a worker would refer to the object of a given name.
+    """
     recorder = manager.recorder(f"{kind[1].lower()}-controller")
     host_paths = (options or JobOptions()).host_paths
 
@@ -70,7 +74,8 @@ def add_reference_controller(
 
         try:
             update_status(context, recorder, seen, lambda stored: status(seen, stored, judge(stored), now))
-        except InvalidError:  # Sedna's own definition requires a number of samples, and drops conditions
+        except InvalidError:
+            # Sedna's own CRD rejects a status without a number of samples, and drops conditions. Use an event instead.
             if problem is not None:
                 recorder.event(seen, "Warning", problem.reason, problem.message)
             return None
@@ -80,7 +85,7 @@ def add_reference_controller(
     def while_paused(obj: dict[str, Any], context: Context) -> None:
         seen, now = Object.from_dict(obj), rfc3339(time.time())
         unknown = Readiness("Unknown", PAUSE.reason, PAUSE.message)
-        with suppress(InvalidError):  # as above
+        with suppress(InvalidError):  # Sedna's own CRD may reject the status; see `reconcile`
             update_status(context, recorder, seen, lambda stored: status(seen, stored, unknown, now))
 
     secrets = Watch(SECRET, named_by("spec.credentialName"), metadata_only=True)
@@ -90,7 +95,7 @@ def add_reference_controller(
 
 
 def status(seen: Object, stored: Mapping[str, Any], ready: Readiness, now: str) -> StatusChange:
-    """The condition Ready, with an event if there is a new problem."""
+    """Return the status change that sets the condition Ready, with an event if there is a new problem."""
     before = stored.get("conditions") or ()
     reason, message = ready.reason, ready.message
     conditions = set_condition(

@@ -1,13 +1,14 @@
-"""Keeps an old worker running until the model of its successor is on the node. Pure, apart from dry runs.
+"""Keeps an old worker running until the model of its successor is on the node. The only I/O is dry-run requests.
 
 Many workers have to stop before their successors start, because both would need the same camera, port or GPU. The
-successor downloads its model in an init container. If the model cannot be downloaded, nothing would serve any more.
+successor downloads its model in an init container. If that download failed, no worker would be left to serve requests.
 
 So a separate pod first runs the successor's downloads on each node of the worker, and the worker is *held* meanwhile:
 its Deployment or pod stays as it is. A model from a hub is then in the cache of the node. Without such a cache, the
 successor downloads the model again, but we know that the download works.
 
-Whether a worker is held never depends on its health. Otherwise a crash or a reboot would let a bad Model through.
+Whether a worker is held never depends on its health. Otherwise, a worker that has just crashed or whose node has
+rebooted would be replaced even though the new Model cannot be downloaded.
 """
 
 from __future__ import annotations
@@ -31,16 +32,17 @@ from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.inputs import models_hash
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Rollout
 
-RETRY_SECONDS = 60.0  # until a download pod that was rejected or evicted is tried again
+RETRY_SECONDS = 60.0  # the wait before a download pod that was rejected or evicted is tried again
 
 DryRun = Callable[[Mapping[str, Any]], str | None]
 """Returns why the API server would reject a pod, or None if it would accept the pod."""
 
 
 def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
-    """Return the snapshot without the node's cache if mounting the cache changes the API server's answer to a pod.
+    """Return the snapshot with the node's cache disabled if the API server rejects pods because they mount the cache.
 
-    Pod Security and other policies forbid host paths in many namespaces. Only a dry run can tell.
+    Pod Security and other policies forbid host paths in many namespaces. To find out, we compare dry runs of a pod with
+    and without the cache.
     """
     found = snapshot.references
     private = replace(found, hub_downloads=replace(found.hub_downloads, namespace=None))
@@ -72,7 +74,10 @@ def with_rollout(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
 
 
 class _Step(NamedTuple):
-    """The download on one node: the desired pod, why the worker still waits, and the seconds until the next attempt."""
+    """The state of the download on one node.
+
+    It consists of the desired download pod, the reason why the worker is still held, and the seconds until a retry.
+    """
 
     pod: Mapping[str, Any] | None
     wait: Problem | None = None
@@ -94,14 +99,16 @@ def _step(workload: Workload, storage: Storage, node: str, snapshot: JobSnapshot
     if pod.uid in observed.ended:
         failed = Problem(DOWNLOAD_FAILED, f"{failure_message(pod)}; it is replaced after {RETRY_SECONDS:g} s")
         left = observed.ended[pod.uid] + RETRY_SECONDS - unix_time(snapshot.now, 0.0)
-        # A pod that is not desired is deleted, and that event causes the reconcile that creates it again.
+        # When the wait is over, leave the pod out so that it is deleted. The deletion event triggers another reconcile,
+        # which creates the pod again.
         return _Step(pod, failed, left) if left > 0 else _Step(None, failed)
     return _Step(pod, pod_problem(pod) or Problem(DOWNLOADING, pending_message(pod) or downloading.message))
 
 
 def _hold_reason(steps: Sequence[_Step]) -> Problem | None:
     waits = [step.wait for step in steps if step.wait is not None]
-    problem = combine(sorted(waits, key=lambda wait: wait.reason == DOWNLOADING))  # a failure gives the reason
+    # Sort failures first, because `combine` uses the reason of the first problem.
+    problem = combine(sorted(waits, key=lambda wait: wait.reason == DOWNLOADING))
     if problem is None:
         return None
     verb = "is being downloaded" if problem.reason == DOWNLOADING else "cannot be downloaded"
@@ -109,7 +116,7 @@ def _hold_reason(steps: Sequence[_Step]) -> Problem | None:
 
 
 def _downloading(snapshot: JobSnapshot) -> Iterator[tuple[Workload, Storage]]:
-    """Yield the workers that have downloads. A job whose spec is not allowed gets no pods of any kind."""
+    """Yield the workloads that have downloads. Yield nothing if the spec was rejected, so that no pod is created."""
     for workload in snapshot.workloads if snapshot.problem is None else ():
         if any(input_.download for input_ in workload.worker.inputs):
             storage = storage_of(workload.worker.inputs, snapshot.references)
@@ -131,10 +138,10 @@ def _has_failed(pod: Object) -> bool:
 
 
 def _must_download_first(workload: Workload, storage: Storage, snapshot: JobSnapshot) -> bool:
-    """Whether an old worker is about to be stopped, and a download ahead of that is of any use.
+    """Return whether an old worker is about to be stopped, and its successor's model should be downloaded first.
 
-    It is of use if the worker gets another Model. For a model on a hub it always is, because a branch may have moved,
-    and because the template says how to reach the hub.
+    Downloading first is useful if the worker gets a different Model. For a model on a hub it is always useful, because
+    a branch may have moved, and because the template may have changed the settings for reaching the hub.
     """
     models = {models_hash(old) for old in _hashes_to_stop(workload, snapshot) - {workload.spec_hash}} - {""}
     return bool(
@@ -143,7 +150,7 @@ def _must_download_first(workload: Workload, storage: Storage, snapshot: JobSnap
 
 
 def _hashes_to_stop(workload: Workload, snapshot: JobSnapshot) -> set[str]:
-    """Return the spec hashes of what the next change of a workload stops before its successor is ready."""
+    """Return the spec hashes of the pods that the next update of a workload would stop before new pods are ready."""
     job, observed = snapshot.job, snapshot.observed
     pods = observed.pods_of(workload, job)
     running = {labels.spec_hash_of(pod, job.kind) for pod in pods if is_active(pod)}
@@ -164,7 +171,7 @@ def _hashes_to_stop(workload: Workload, snapshot: JobSnapshot) -> set[str]:
 
 
 def _nodes(workload: Workload, snapshot: JobSnapshot) -> list[str]:
-    """Return the nodes on which the successor will probably run; [""] if only the scheduler knows."""
+    """Return the nodes on which the successor will probably run, or [""] if the scheduler has yet to choose."""
     spec = workload.template["spec"]
     if spec.get("nodeName"):
         return [str(spec["nodeName"])]

@@ -1,8 +1,8 @@
-"""The status of a service, computed from its Deployments and their pods. Pure.
+"""Computes the status of a service from its Deployments and their pods. Does no I/O.
 
-A worker is active when its Deployment has the template of the current spec and has finished its rollout. It has
-failed when it cannot run without help: a crash loop, an image that cannot be pulled, a rollout that is stuck. It is
-never both, and neither is final: the status recovers when the workers do.
+A worker is active when its Deployment has the template of the current spec and has finished its rollout. A worker has
+failed when it cannot run without help, for example because of a crash loop, an image that cannot be pulled, or a stuck
+rollout. A worker is never both active and failed. Neither state is final: the status recovers when the workers do.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed
 
 @dataclass(frozen=True, slots=True)
 class _State:
-    """The state of one worker: `waits` says what it waits for, `blocker` why it cannot run."""
+    """The state of one worker. `waits` says what the worker is waiting for, and `blocker` says why it cannot run."""
 
     worker: str
     active: bool = False
@@ -53,7 +53,7 @@ class _State:
 
 
 def status(snapshot: JobSnapshot) -> StatusChange:
-    """The status of a service."""
+    """Compute the status of a service."""
     job, observed, problem, now = snapshot.job, snapshot.observed, snapshot.problem, snapshot.now
     states = [
         _state(job, workload, observed, workload.name in snapshot.rollout.held) for workload in snapshot.workloads
@@ -82,7 +82,7 @@ def status(snapshot: JobSnapshot) -> StatusChange:
 
 def _state(job: Job[Any], workload: Workload, observed: Observed, is_held: bool) -> _State:
     worker = workload.worker.type
-    if workload.kind == POD:  # adopted from Sedna's manager
+    if workload.kind == POD:  # a bare pod that was adopted from Sedna's Global Manager
         return _state_of_pod(job, workload, observed.of(POD)[workload.name])
     found = observed.of(DEPLOYMENT).get(workload.name)
     if found is None:
@@ -112,7 +112,7 @@ def _state_of_pod(job: Job[Any], workload: Workload, pod: Object) -> _State:
 
 
 def _waits(found: Object, pods: Sequence[Object]) -> list[str]:
-    """What a worker that is not available waits for, as far as it is known."""
+    """Return messages that say what an unavailable worker is waiting for, as far as that is known."""
     if deployments.replicas(found) == 0:
         return [f"Deployment {found.name} is scaled to 0"]
     waits = [detail for pod in pods if (detail := pending_message(pod))]
@@ -124,7 +124,7 @@ def _waits(found: Object, pods: Sequence[Object]) -> list[str]:
 
 
 def _wait_reason(states: Sequence[_State]) -> Problem | None:
-    """Which workers are not available, and what they wait for; None if all are."""
+    """Return which workers are unavailable and what they are waiting for, or None if all workers are available."""
     missing = [state for state in states if not state.active]
     if not missing:
         return None

@@ -1,10 +1,12 @@
-"""Adopts the workers that Sedna's Global Manager has created, without restarting them. Pure.
+"""Adopts the workers that Sedna's Global Manager has created, without restarting them. Does no I/O.
 
-They already belong to the job, but they have no spec hash, and pods have random names and no index. Each is matched
-with a worker of the spec once, and the result is recorded in its metadata. From then on the usual rules apply. An
-adopted pod stands in for its worker until it is gone; its replacement has the usual name.
+We call these pods and Deployments *inherited*. They are already owned by the job, but they have no spec hash, and the
+pods have random names and no index. Each inherited object is matched once with a worker of the spec, and the result is
+recorded in the object's labels and annotations. From then on, the object is treated like any other child. An adopted
+pod runs its worker until the pod is gone, and the replacement gets the normal name.
 
-The API server, admission webhooks and Sedna's Global Manager all add fields, so only what the worker sets is compared.
+The API server, admission webhooks and Sedna's Global Manager all add fields to a pod. So when a pod is compared with a
+worker, only the fields that the worker sets are compared.
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ from pysedna.sedna.jobs.children.worker import Worker
 from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
 
-_OUTDATED = "outdated"  # the spec hash of a pod that runs an earlier spec
+_OUTDATED = "outdated"  # the placeholder spec hash for an adopted pod that runs an earlier spec
 # Variables that both managers derive from the spec in the same way.
 _SPEC_VARIABLES = ("DATASET_NAME", "MODEL_NAME", "PARTICIPANTS_COUNT", "TRANSMITTER", "HEM_NAME", "KAFKA_ENABLED")
 _ORDERED = ("command", "args")
@@ -34,9 +36,10 @@ _QUANTITIES = ("resources", "sizeLimit", "divisor")
 
 
 def take_over(snapshot: JobSnapshot) -> JobSnapshot:
-    """Return the snapshot in which what Sedna's manager has left is adopted.
+    """Return the snapshot as it will be once the inherited pods and Deployments are adopted.
 
-    The changes are written when these children are named. The plan does not wait, so a failure costs no worker.
+    The changes are written later, when the children are passed to `apply_children`. The plan already treats the
+    children as adopted, so no worker is deleted if that write fails.
     """
     job, workloads, found, observed = snapshot.job, snapshot.workloads, snapshot.references, snapshot.observed
     pods, live = dict(observed.of(POD)), dict(observed.of(DEPLOYMENT))
@@ -80,9 +83,10 @@ def take_over(snapshot: JobSnapshot) -> JobSnapshot:
 
 
 def outdated_pods(stored: JobSnapshot, adopted: JobSnapshot) -> dict[str, Object]:
-    """Return the outdated pods if they must be named once more, to store their hash before they are deleted.
+    """Return the outdated pods if they must be kept for one more reconcile, to store their hash before deletion.
 
-    Otherwise the last ones to stop would look current when the one that differed from the spec is gone.
+    All pods that share a spec hash are outdated as soon as one of them differs from the spec. If that were not stored,
+    the remaining pods would look up to date once the differing pod is gone.
     """
     pods = {
         name: pod
@@ -95,9 +99,10 @@ def outdated_pods(stored: JobSnapshot, adopted: JobSnapshot) -> dict[str, Object
 def _match(
     job: Job[Any], workloads: Sequence[Workload], pods: Mapping[str, Object], found: ResolvedReferences
 ) -> list[tuple[Workload, Object]]:
-    """Pair each worker that has no pod with the most similar inherited one; among equals, the newest that is active.
+    """Pair each worker that has no pod with the most similar inherited pod.
 
-    Sedna's manager leaves duplicates and the pods of past rounds. They get no worker, so they are deleted.
+    Among equally similar pods, active pods are preferred, and then newer pods. Sedna's Global Manager leaves duplicates
+    and the pods of past rounds behind. These pods are not paired with a worker, so they are deleted.
     """
     inherited = [pod for pod in pods.values() if _is_inherited(pod, job) and pod["metadata"].get("generateName")]
     specs = {pod.name: pod.to_dict()["spec"] for pod in inherited}
@@ -123,7 +128,10 @@ def _match(
 
 
 def _stand_in(workload: Workload, pod: Object | None) -> Workload:
-    """Return the workload as its adopted pod runs it. In a service, a Deployment succeeds a pod that ends."""
+    """Return the workload with the kind and name of its adopted pod, if there is one.
+
+    In a service, an adopted pod that has ended is ignored, so that a Deployment replaces it.
+    """
     if pod is None or (workload.kind == DEPLOYMENT and not is_active(pod)):
         return workload
     return replace(workload, kind=POD, name=pod.name)
@@ -134,7 +142,10 @@ def _is_inherited(child: Object, job: Job[Any]) -> bool:
 
 
 def _is_current(job: Job[Any], workload: Workload, pod_spec: Mapping[str, Any], found: ResolvedReferences) -> bool:
-    """Whether a child runs the current spec. If the job was never edited, it does, whatever webhooks have changed."""
+    """Return whether an inherited child runs the current spec.
+
+    If the job was never edited, any difference must come from a webhook, so the child is not compared with the spec.
+    """
     return workload.worker.adoptable and (job.generation == 1 or not drift(workload.worker, pod_spec, found))
 
 
@@ -159,21 +170,21 @@ def drift(worker: Worker, pod_spec: Mapping[str, Any], found: ResolvedReferences
     return count
 
 
-def _differences(wanted: Any, live: Any, *, quantity: bool = False) -> int:
-    if not wanted or wanted == live:  # Go omits empty values
+def _differences(desired: Any, live: Any, *, quantity: bool = False) -> int:
+    if not desired or desired == live:  # Go omits empty values
         return 0
-    if isinstance(wanted, Mapping):
+    if isinstance(desired, Mapping):
         fields = live if isinstance(live, Mapping) else {}
-        unequal = [name for name in _ORDERED if (wanted.get(name) or None) != fields.get(name)]
+        unequal = [name for name in _ORDERED if (desired.get(name) or None) != fields.get(name)]
         return len(unequal) + sum(
             _differences(value, fields.get(name), quantity=quantity or name in _QUANTITIES)
-            for name, value in wanted.items()
+            for name, value in desired.items()
         )
-    if isinstance(wanted, list):
-        return sum(min(_differences(item, candidate) for candidate in live or [None]) for item in wanted)
+    if isinstance(desired, list):
+        return sum(min(_differences(item, candidate) for candidate in live or [None]) for item in desired)
     if quantity:
         try:
-            return exact_quantity(str(wanted)) != exact_quantity(str(live))
+            return exact_quantity(str(desired)) != exact_quantity(str(live))
         except (ValueError, ArithmeticError):
             return 1
-    return str(wanted).rstrip("/") != str(live).rstrip("/")
+    return str(desired).rstrip("/") != str(live).rstrip("/")

@@ -1,7 +1,7 @@
-"""Which events concern a job, besides those of its own children.
+"""The watches that trigger the reconcile of a job, in addition to the watches on its own children.
 
-A job is reconciled when an object that it refers to changes, when a pod with its name in the labels does, and when
-another object appears or disappears under a name that one of its children needs.
+A job is reconciled when an object that it refers to changes, and when a pod that is labeled with the job's name
+changes. It is also reconciled when another object is created or deleted under a name that one of its children needs.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 
 
 def watches_of(kind: JobKind[Any], options: JobOptions, owns: Sequence[Owns] = ()) -> list[Watch]:
-    """The watches of a controller of this kind. Those of children use the same caches as `owns`."""
+    """Return the watches for the controller of this kind. Watches on child kinds share their caches with `owns`."""
 
     def names(obj: Object) -> list[str]:
         job = read_job(obj, kind.spec)
@@ -45,7 +45,7 @@ def watches_of(kind: JobKind[Any], options: JobOptions, owns: Sequence[Owns] = (
 
 
 class ByJob:
-    """Finds the cached workers by the job that their labels name, so also those of an earlier job of that name."""
+    """Finds cached pods and Deployments by the job name in their labels, even if an earlier job created them."""
 
     def __init__(self, manager: Manager, kind: JobKind[Any]) -> None:
         self.kind = kind
@@ -58,7 +58,10 @@ class ByJob:
                 cache.add_index(self._index, lambda obj: [*map(str, _job_of(obj, kind.name))])
 
     def find(self, kind: GroupVersionKind, job: ObjectKey) -> list[Object]:
-        """Sorted, because the order of a cache differs between managers, and with it the messages in the status."""
+        """Return the cached objects of this kind that are labeled with the job's name, sorted by name.
+
+        The order of a cache differs between managers. Without sorting, the messages in the status would differ too.
+        """
         return sorted(self._caches[kind].lister.by_index(self._index, str(job)), key=lambda obj: obj.name)
 
 

@@ -173,7 +173,7 @@ class ApiServer:
         # this is safe, because no web page has that origin.
         own = f"{request.scheme}://{request.host}" if is_loopback(host) and "Upgrade" in request.headers else None
         if request.headers.get("Origin", own) != own:
-            raise ForbiddenError("requests with an Origin header are refused, because they come from web pages")
+            raise ForbiddenError("requests with an Origin header are rejected, because they come from web pages")
         if is_loopback(self._host) and not is_loopback(host):
             raise ForbiddenError(f"the Host header must name a loopback address, got {host!r}")
 

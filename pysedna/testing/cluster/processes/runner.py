@@ -19,7 +19,7 @@ from pysedna.testing.cluster.processes.layout import Layout
 from pysedna.testing.cluster.processes.options import ProcessOptions
 from pysedna.testing.cluster.processes.pod_processes import PodProcesses
 from pysedna.testing.cluster.processes.pods import PodStep, sync_pod
-from pysedna.testing.cluster.processes.runs import REFUSED, ContainerRun, run_from_status, with_probes
+from pysedna.testing.cluster.processes.runs import REJECTED, ContainerRun, run_from_status, with_probes
 from pysedna.testing.cluster.statuses import write_pod_status
 
 _SOON = 0.05
@@ -128,7 +128,7 @@ class ProcessRunner:
             before = known.runs.get(name)
             if before is None or before.message != str(error):
                 self._recorder.event(pod, "Warning", "Failed", f"container {name}: {error}")
-            known.record(name, replace(run, ended=time.time(), reason=REFUSED, message=str(error)))
+            known.record(name, replace(run, ended=time.time(), reason=REJECTED, message=str(error)))
 
     def _adopt(self, pod: Object) -> PodProcesses | None:
         """Return the processes of a pod, and start tracking the pod if it is new.

@@ -15,7 +15,7 @@ from informers.objects import unix_time
 from pysedna.controller import rfc3339
 from pysedna.testing.cluster.nodes.container_status import restart_delay, restarts, terminated_state
 
-REFUSED = "CreateContainerConfigError"
+REJECTED = "CreateContainerConfigError"
 LOST = 137  # 128 + SIGKILL, the exit code that we report if the node did not see the container exit
 _RETRY_SECONDS = 2.0
 
@@ -52,7 +52,7 @@ class ContainerRun:
     @property
     def exited(self) -> bool:
         """Whether the run has ended. This is false if the container could not be created at all."""
-        return self.ended is not None and self.reason != REFUSED
+        return self.ended is not None and self.reason != REJECTED
 
     @property
     def failed(self) -> bool:
@@ -79,7 +79,7 @@ def advance(
     if run is None:
         return Step(status, start=ContainerRun())
     state = _state(run, status, uid)
-    if run.reason == REFUSED:
+    if run.reason == REJECTED:
         due = (run.ended or now) + _RETRY_SECONDS
         again = ContainerRun(run.restarts, run.crashes, run.last_state)
         return Step(state, start=again) if due <= now else Step(state, wake=due)
@@ -133,8 +133,8 @@ def _state(run: ContainerRun, status: Json, uid: str) -> Json:
     if run.started is not None:
         result["containerID"] = f"process://{uid}/{status['name']}/{run.restarts}"
         result["imageID"] = result.get("image", "")
-    if run.reason == REFUSED:
-        result["state"] = {"waiting": {"reason": REFUSED, "message": run.message}}
+    if run.reason == REJECTED:
+        result["state"] = {"waiting": {"reason": REJECTED, "message": run.message}}
     elif run.ended is not None:
         ended = terminated_state(result, run.exit_code, rfc3339(run.started or run.ended), run.ended)
         result["state"] = {"terminated": ended | {"reason": run.reason or ended["reason"]}}

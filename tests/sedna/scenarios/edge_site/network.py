@@ -45,7 +45,7 @@ class Link(socketserver.ThreadingTCPServer):
     def __init__(self, target: int) -> None:
         super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
         self.port, self.target, self.up = self.server_address[1], target, True
-        self.refusals = 0
+        self.rejections = 0
         threading.Thread(target=self.serve_forever, args=(POLL,), name="link").start()
 
     def close(self) -> None:
@@ -55,7 +55,7 @@ class Link(socketserver.ThreadingTCPServer):
 
     def finish_request(self, request: socket.socket, client_address: object) -> None:
         if not self.up:
-            self.refusals += 1
+            self.rejections += 1
             return
         with suppress(OSError), socket.create_connection(("127.0.0.1", self.target)) as upstream:
             self._forward({request: upstream, upstream: request})

@@ -49,9 +49,9 @@ class Node(ABC):
     @contextmanager
     def outage(self) -> Iterator[None]:
         """Cut the node off. Its local controller keeps running."""
-        refusals = self._link.refusals
+        rejections = self._link.rejections
         self._link.up = False
-        self._until(lambda: self._link.refusals > refusals, f"{self.name} notices that it is cut off")
+        self._until(lambda: self._link.rejections > rejections, f"{self.name} notices that it is cut off")
         yield
         self._link.up = True
 

@@ -49,13 +49,13 @@ _RULES = (
     ),
     _Rule(
         r'admission webhook "(?P<name>[^"]+)" denied the request:? ?' + _REST,
-        "Webhook {name} refuses workers",
+        "Webhook {name} rejects workers",
         "Change the job so that it meets the rule, or change the rule.",
         ("kubectl", "get", "validatingwebhookconfigurations,mutatingwebhookconfigurations"),
     ),
     _Rule(
         r"ValidatingAdmissionPolicy '(?P<name>[^']+)' (?:with binding '[^']+' )?denied request:? ?" + _REST,
-        "Policy {name} refuses workers",
+        "Policy {name} rejects workers",
         "Change the job so that it meets the policy, or change the policy.",
         ("kubectl", "describe", "validatingadmissionpolicy", "{name}"),
     ),
@@ -67,7 +67,7 @@ _RULES = (
     ),
     _Rule(
         r'violates PodSecurity "(?P<name>[^"]+)": ' + _REST,
-        "The pod security level of {namespace} refuses workers",
+        "The pod security level of {namespace} rejects workers",
         "Add the missing securityContext to the job's template, or change the label of the namespace.",
         ("kubectl", "describe", "namespace", "{namespace}"),
     ),

@@ -1,4 +1,4 @@
-"""Writes that the API server refuses or fails: they are retried with backoff, told once, and never cause a storm."""
+"""Writes that the API server rejects or fails: they are retried with backoff, told once, and never cause a storm."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tests.sedna.jobs.federated_scene import NAMES, FederatedScene
 WEBHOOK = 'failed calling webhook "policy.example.com": connection refused'
 
 
-class Refusing:
+class Rejecting:
     """Fails the writes of one verb and kind, each time in slightly different words, and counts the attempts."""
 
     def __init__(
@@ -50,11 +50,11 @@ def warnings(scene: FederatedScene) -> list[str]:
 
 @pytest.mark.parametrize("error", [BadRequestError, ForbiddenError, InvalidError, InternalError, RequestTimeout])
 def test_workers_are_created_within_a_minute_after_a_policy_is_corrected(scene: FederatedScene, error: Any) -> None:
-    refusing = Refusing(scene, world.POD, error)
+    rejecting = Rejecting(scene, world.POD, error)
     scene.job()
     scene.pass_time(600)
     assert scene.pods() == {}
-    refusing.stop()
+    rejecting.stop()
     scene.pass_time(60)
     assert sorted(scene.pods()) == NAMES
     assert scene.condition("Pending")["status"] == "False"
@@ -62,53 +62,53 @@ def test_workers_are_created_within_a_minute_after_a_policy_is_corrected(scene: 
 
 
 @pytest.mark.parametrize("error", [BadRequestError, ForbiddenError, InternalError, ConflictError])
-def test_a_refusal_with_a_changing_message_is_neither_retried_at_once_nor_reported_again(
+def test_a_rejection_with_a_changing_message_is_neither_retried_at_once_nor_reported_again(
     scene: FederatedScene, error: Any
 ) -> None:
-    refusing = Refusing(scene, world.POD, error)
+    rejecting = Rejecting(scene, world.POD, error)
     scene.job()
     scene.pass_time(600)
-    assert refusing.attempts <= 3 * 16, "per pod: one attempt per minute and six quick ones"
+    assert rejecting.attempts <= 3 * 16, "per pod: one attempt per minute and six quick ones"
     assert len(warnings(scene)) == 1
     assert len([write for write in scene.manager.client.writes if write[1] == "FederatedLearningJob"]) <= 2
 
 
-def test_events_do_not_shorten_the_wait_of_a_refused_write(scene: FederatedScene) -> None:
-    refusing = Refusing(scene, world.POD, ForbiddenError)
+def test_events_do_not_shorten_the_wait_of_a_rejected_write(scene: FederatedScene) -> None:
+    rejecting = Rejecting(scene, world.POD, ForbiddenError)
     scene.job()
     scene.pass_time(100)
-    before = refusing.attempts
+    before = rejecting.attempts
     for number in range(50):
         scene.cluster.patch(world.FL, "defects", {"status": {"metrics": str(number)}}, subresource="status")
         scene.cluster.patch(world.FL, "defects", {"metadata": {"labels": {"number": str(number)}}})
         scene.pass_time(0)
-    assert refusing.attempts == before
+    assert rejecting.attempts == before
 
 
 def test_an_edited_job_is_tried_at_once(scene: FederatedScene) -> None:
-    refusing = Refusing(scene, world.POD, ForbiddenError)
+    rejecting = Rejecting(scene, world.POD, ForbiddenError)
     scene.job()
     scene.pass_time(300)
-    refusing.stop()
+    rejecting.stop()
     scene.edit("16")
     scene.pass_time(0)
     assert sorted(scene.pods()) == NAMES
 
 
-def test_a_running_job_that_is_edited_while_pods_are_refused_gets_its_workers_back(scene: FederatedScene) -> None:
+def test_a_running_job_that_is_edited_while_pods_are_rejected_gets_its_workers_back(scene: FederatedScene) -> None:
     scene.job()
     scene.settle()
-    refusing = Refusing(scene, world.POD, ForbiddenError)
+    rejecting = Rejecting(scene, world.POD, ForbiddenError)
     scene.edit("16")
     scene.pass_time(300)
     assert scene.pods() == {}
-    refusing.stop()
+    rejecting.stop()
     scene.pass_time(60)
     assert [scene.environment(name, "batch_size") for name in NAMES[1:]] == ["16", "16"]
 
 
-def test_a_refused_write_keeps_no_other_worker_from_being_replaced(scene: FederatedScene) -> None:
-    Refusing(scene, world.SERVICE, ForbiddenError)
+def test_a_rejected_write_keeps_no_other_worker_from_being_replaced(scene: FederatedScene) -> None:
+    Rejecting(scene, world.SERVICE, ForbiddenError)
     scene.job()
     scene.pass_time(300)
     scene.cluster.delete(world.POD, "defects-train-1", grace=0)
@@ -116,13 +116,13 @@ def test_a_refused_write_keeps_no_other_worker_from_being_replaced(scene: Federa
     assert sorted(scene.pods()) == NAMES
 
 
-def test_a_refused_deletion_is_reported_and_retried_with_backoff(running: FederatedScene) -> None:
-    refusing = Refusing(running, world.POD, ForbiddenError, "delete")
+def test_a_rejected_deletion_is_reported_and_retried_with_backoff(running: FederatedScene) -> None:
+    rejecting = Rejecting(running, world.POD, ForbiddenError, "delete")
     running.edit("16")
     running.pass_time(600)
-    assert refusing.attempts <= 3 * 16
+    assert rejecting.attempts <= 3 * 16
     assert "cannot delete Pod defects-train-0: denied by policy" in running.condition("Pending")["message"]
-    refusing.stop()
+    rejecting.stop()
     running.pass_time(60)
     assert [running.environment(name, "batch_size") for name in NAMES[1:]] == ["16", "16"]
     assert running.condition("Pending")["status"] == "False"
@@ -135,13 +135,13 @@ def test_a_worker_is_recreated_at_once_however_often_it_is_deleted(running: Fede
         assert sorted(running.pods()) == NAMES
 
 
-def test_a_job_whose_workers_run_says_that_its_service_is_refused(scene: FederatedScene) -> None:
-    refusing = Refusing(scene, world.SERVICE, ForbiddenError)
+def test_a_job_whose_workers_run_says_that_its_service_is_rejected(scene: FederatedScene) -> None:
+    rejecting = Rejecting(scene, world.SERVICE, ForbiddenError)
     scene.job()
     scene.pass_time(100)
     assert sorted(scene.pods()) == NAMES
     assert "Service defects-aggregation: denied by policy" in scene.condition("Pending")["message"]
-    refusing.stop()
+    rejecting.stop()
     scene.pass_time(60)
     assert scene.condition("Pending")["status"] == "False"
 
@@ -179,7 +179,7 @@ def test_a_single_server_failure_is_not_reported(scene: FederatedScene) -> None:
 
 @pytest.mark.slow
 def test_a_message_that_is_too_long_for_the_status_is_shortened_and_reported_once(scene: FederatedScene) -> None:
-    Refusing(scene, world.POD, lambda message: InvalidError(f"{message}: {'quoted spec ' * 3000}"))
+    Rejecting(scene, world.POD, lambda message: InvalidError(f"{message}: {'quoted spec ' * 3000}"))
     scene.job()
     scene.pass_time(10)
     message = scene.condition("Pending")["message"]
@@ -202,18 +202,18 @@ def test_workers_whose_labels_a_webhook_removes_are_replaced_with_backoff(scene:
 
 
 @pytest.mark.slow
-def test_a_status_that_the_server_refuses_is_written_with_backoff(scene: FederatedScene) -> None:
-    refusing = Refusing(scene, world.FL, ForbiddenError, "patch")
+def test_a_status_that_the_server_rejects_is_written_with_backoff(scene: FederatedScene) -> None:
+    rejecting = Rejecting(scene, world.FL, ForbiddenError, "patch")
     scene.job()
     scene.pass_time(300)
     assert sorted(scene.pods()) == NAMES
-    before = refusing.attempts
+    before = rejecting.attempts
     assert before <= 30
     for number in range(50):
         scene.cluster.patch(world.POD, NAMES[0], {"metadata": {"labels": {"number": str(number)}}})
         scene.pass_time(0)
-    assert refusing.attempts == before
-    refusing.stop()
+    assert rejecting.attempts == before
+    rejecting.stop()
     scene.pass_time(60)
     assert scene.status()["phase"] == "Running"
 
