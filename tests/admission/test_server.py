@@ -96,7 +96,7 @@ def test_a_key_of_another_certificate_is_refused_with_both_names(issue: Issue, p
 
 def test_a_certificate_for_another_host_is_noticed_before_an_api_server_refuses_it(pair: tuple[Path, Path]) -> None:
     Certificate(*pair).check("127.0.0.1")
-    with pytest.raises(OSError, match=r"refuse .*tls.crt: Hostname mismatch, .* not valid for 'other.svc'"):
+    with pytest.raises(OSError, match=r"reject .*tls.crt: Hostname mismatch, .* not valid for 'other.svc'"):
         Certificate(*pair).check("other.svc")
 
 

@@ -83,7 +83,7 @@ def test_without_a_browser_open_says_where_the_page_is(monkeypatch: pytest.Monke
         ("--heal c9@3", "there is no candidate 'c9', only c1, c2"),
         ("--heal c1@6 --cut c1@6", "--heal c1@6: c1 is not cut off at that time"),
         ("--lease 0", "lease_duration must be an integer of at least 1, not 0"),
-        ("--cut c1@99999", "at most 3600"),
+        ("--cut c1@99999", "the limit is 3600"),
         ("sage", "'sage'"),
     ],
 )

@@ -139,12 +139,12 @@ def test_a_preview_stores_nothing_and_shows_the_writes_that_follow(quiet_plane: 
         assert not result.error, version
 
         succeeded = upgrade(client, version)
-        assert succeeded == all(change.action != "refused" for change in result.changes), result
-        shown = {(c.kind, c.namespace, c.name): (c.action, c.fields) for c in result.changes if c.action != "refused"}
+        assert succeeded == all(change.action != "rejected" for change in result.changes), result
+        shown = {(c.kind, c.namespace, c.name): (c.action, c.fields) for c in result.changes if c.action != "rejected"}
         real = {(c.kind, c.namespace, c.name): (c.action, c.fields) for c in written(before, children(client)) if c}
         assert shown == real, version
 
         actions |= {change.action for change in result.changes}
         running = version if succeeded else running
         version = running | {name: choose.choice(CHOICES[name]) for name in choose.sample(sorted(CHOICES), 4)}
-    assert actions == {"create", "change", "replace", "delete", "refused"}
+    assert actions == {"create", "change", "replace", "delete", "rejected"}

@@ -377,13 +377,13 @@ def test_revoked_node_gets_no_new_keys(tenant: Tenant, manager: Endpoints) -> No
         tokens.write_text(tokens.read_text().replace(f"{tenant.node} token-of-{tenant.node}\n", ""))
         rotated = {"stringData": {"SECRET_ACCESS_KEY": "ROTATED"}}
         tenant.admin.resource("v1", "Secret").patch(f"{tenant.namespace}/keys", rotated)
-        node.wait(lambda: node.refused == 403, WAIT)
+        node.wait(lambda: node.rejected == 403, WAIT)
         assert "ROTATED" not in str(node.state.objects)
 
 
 def test_node_cannot_pose_as_another(manager: Endpoints) -> None:
     with manager.connect(NODES[0], f"token-of-{NODES[1]}") as node:
-        node.wait(lambda: node.refused == 403)
+        node.wait(lambda: node.rejected == 403)
 
 
 def training_input(output: str = "/output", **changes: Any) -> Json:
@@ -467,7 +467,7 @@ def test_node_can_report_false_metrics(tenant: Tenant, manager: Endpoints) -> No
 
 def test_anonymous_clients_are_refused(manager: Endpoints) -> None:
     with manager.connect(NODES[0], "") as client:
-        client.wait(lambda: client.refused == 403)
+        client.wait(lambda: client.rejected == 403)
     url = f"https://127.0.0.1:{manager.edge}/sedna/workers/w/info"
     with pytest.raises(urllib.error.HTTPError, match="403") as refusal:
         urllib.request.urlopen(url, b"{}", WAIT, context=manager.tls)

@@ -135,7 +135,7 @@ def test_only_a_cleared_condition_equals_an_absent_one(condition: Json, differs:
     [
         ("crash", operator(one_guard), "- ConfigMap/default/a-1"),
         ("lost-response", generates_name, "+ ConfigMap/default/a-*"),
-        ("refused", operator(swallows_errors, predicates=[lambda event: event.old is None]), "status.done: true"),
+        ("rejected", operator(swallows_errors, predicates=[lambda event: event.old is None]), "status.done: true"),
         ("conflict", operator(swallows_errors, predicates=[lambda event: event.old is None]), "status.done: true"),
         ("down", remembers_name, "- ConfigMap/default/a-1"),
         ("lag", operator(one_guard), "- ConfigMap/default/a-1"),
@@ -315,8 +315,8 @@ def test_hypothesis_finds_and_shrinks_a_bug_that_needs_two_faults() -> None:
                 return patches_blindly(app, context)
         return None
 
-    text = report(operator(tries_twice), [create, shrink], skip=only("refused"), combinations=50)
-    assert 'replay="refused:1:1 refused:1:2"' in text
+    text = report(operator(tries_twice), [create, shrink], skip=only("rejected"), combinations=50)
+    assert 'replay="rejected:1:1 rejected:1:2"' in text
 
 
 @pytest.mark.parametrize(

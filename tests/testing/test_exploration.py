@@ -94,7 +94,7 @@ def copies_the_spec(app: App, context: Context) -> None:
 def test_a_pass_prints_its_runs_faults_and_fields(capsys: pytest.CaptureFixture[str]) -> None:
     coverage = check(operator(copies_the_spec, CONFIG_MAP), "edit", "restore")
     assert (coverage.fields, coverage.fields_left_out) == (["spec.image", "spec.disk", "spec.zone"], [])
-    assert coverage.refused == {"spec.disk": "TerminalError: too slow"}
+    assert coverage.rejected == {"spec.disk": "TerminalError: too slow"}
     assert coverage.runs > coverage.faults["restore"] == coverage.faults.total() > 0
     assert capsys.readouterr().out == f"{coverage}\n"
 
@@ -308,7 +308,7 @@ def test_a_logged_exception_causes_a_warning_unless_a_fault_explains_it(monkeypa
 
     with pytest.warns(ConvergenceWarning, match=r"raised ValueError: invalid literal .*test_exploration.py:\d+"):
         check(logs_errors(int), skip=("unreached",))
-    assert check(logs_errors(str), "refused").faults["refused"]
+    assert check(logs_errors(str), "rejected").faults["rejected"]
 
 
 def test_an_example_that_fails_is_not_blamed_on_its_fields_or_its_name() -> None:
@@ -317,7 +317,7 @@ def test_an_example_that_fails_is_not_blamed_on_its_fields_or_its_name() -> None
 
     with pytest.warns(ConvergenceWarning, match="never became ready"):
         coverage = check(operator(reconcile), "edit")
-    assert coverage.refused == {"the example": "TerminalError: the database is down"}
+    assert coverage.rejected == {"the example": "TerminalError: the database is down"}
 
 
 def test_a_name_that_is_too_long_for_a_label_causes_a_warning_if_the_crd_allows_it_explicitly() -> None:
@@ -325,11 +325,11 @@ def test_a_name_that_is_too_long_for_a_label_causes_a_warning_if_the_crd_allows_
         context.apply_children([child(CONFIG_MAP, metadata={"labels": {"app": app.name}})])
 
     fields = tuple(f"edit:spec.{name}" for name in Spec.__struct_fields__)
-    assert "64 characters" in check(operator(reconcile, CONFIG_MAP), "edit", skip=fields).refused["metadata.name"]
+    assert "64 characters" in check(operator(reconcile, CONFIG_MAP), "edit", skip=fields).rejected["metadata.name"]
     with pytest.warns(ConvergenceWarning, match="with a name of 64 characters, the example fails .InvalidError"):
         check(operator(reconcile, CONFIG_MAP), "edit", skip=fields, kinds=[crd(App, max_name_length=100)])
     limited = crd(App, max_name_length=63)
-    assert not check(operator(reconcile, CONFIG_MAP), "edit", skip=fields, kinds=[limited]).refused
+    assert not check(operator(reconcile, CONFIG_MAP), "edit", skip=fields, kinds=[limited]).rejected
 
 
 def test_an_input_needs_a_watch() -> None:

@@ -71,7 +71,7 @@ def test_the_owner_key_follows_a_restored_child_only_if_both_shared_a_namespace(
     ("child", "explanation"),
     [
         (stored(OLD | {OWNER: "ns/other"}), "but to ns/other: use another name, or hand it over"),
-        (stored({}), "other keys and fields are lost, and it is deleted with its owner"),
+        (stored({}), "loses its other fields, and is deleted with the owner"),
         (stored(OLD, owner="old"), "but to an earlier one of that name"),
         (stored({CONTROLLER: "x"}, label="x"), "If that reconciler no longer exists, remove the label"),
     ],

@@ -112,7 +112,7 @@ def test_a_function_that_returns_before_its_children_is_not_previewed_unless_it_
 
 def test_a_function_that_a_rejected_child_interrupts_is_not_previewed(site: Site) -> None:
     invalid = [child(DEPLOYMENT, "web", spec=workload("web", "web:1") | {"selector": {"matchLabels": {"a": "b"}}})]
-    assert "stopped at a rejected" in site.preview(lambda context: context.apply_children(invalid, prune=False)).error
+    assert "a child was rejected" in site.preview(lambda context: context.apply_children(invalid, prune=False)).error
 
 
 def test_a_function_that_changes_its_own_object_is_not_previewed(site: Site) -> None:

@@ -174,7 +174,7 @@ def _hints_or_none(memory: NodeMemory, wanted: Request) -> list[Any]:
 
 
 @pytest.mark.parametrize(
-    ("hint", "message"), [([], "no topology hint"), ([7], "node 7 .* does not exist"), ([0, 1], "no numa_exclusive")]
+    ("hint", "message"), [([], "no topology hint"), ([7], "node 7 .* does not exist"), ([0, 1], "needs numa_exclusive")]
 )
 def test_a_hint_that_was_never_offered_is_invalid(hint: list[int], message: str) -> None:
     with pytest.raises(InvalidRequest, match=message):

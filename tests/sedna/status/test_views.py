@@ -175,4 +175,4 @@ def test_missing_kinds_and_an_outage_are_named_while_the_manager_waits(
     assert "FederatedLearningJob" in eventually(lambda: state()["problems"][0]["message"])
     cluster.stop()
     eventually(lambda: titles(state())[:1] == ["The API server does not respond"])
-    eventually(lambda: "rejected" in state()["api"]["message"])
+    eventually(lambda: "refused" in state()["api"]["message"])

@@ -10,7 +10,7 @@ import pytest
 
 from pysedna.testing.cluster.processes.options import ProcessOptions
 from pysedna.testing.cluster.processes.pods import PodStep, sync_pod
-from pysedna.testing.cluster.processes.runs import REFUSED, ContainerRun, run_from_status, with_probes
+from pysedna.testing.cluster.processes.runs import REJECTED, ContainerRun, run_from_status, with_probes
 
 T0 = 1_800_000_000.0
 RUNNING = ContainerRun(started=T0)
@@ -95,7 +95,7 @@ def test_a_long_run_resets_the_delay() -> None:
 
 
 def test_a_refused_container_says_why_and_is_tried_again() -> None:
-    refused = ContainerRun(ended=T0, reason=REFUSED, message="no command")
+    refused = ContainerRun(ended=T0, reason=REJECTED, message="no command")
     found = step(pod(restartPolicy="Never"), 1, main=refused)
     assert main(found)["state"] == {"waiting": {"reason": "CreateContainerConfigError", "message": "no command"}}
     assert (found.status["phase"], found.start, found.wake) == ("Pending", {}, T0 + 2)
