@@ -45,7 +45,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: A dataset on a node or in a store.
+        description: A dataset on the disk of a node or in remote storage.
         type: object
         properties:
           metadata:
@@ -100,8 +100,8 @@ spec:
               conditions:
                 type: array
                 items:
-                  description: A condition of a Model or Dataset. The type Ready is
-                    False while the URL, Secret or data is unusable.
+                  description: A condition of a Model or Dataset. The condition Ready
+                    is False while the URL, Secret or data is unusable.
                   type: object
                   properties:
                     type:
@@ -250,8 +250,8 @@ spec:
               conditions:
                 type: array
                 items:
-                  description: A condition of a Model or Dataset. The type Ready is
-                    False while the URL, Secret or data is unusable.
+                  description: A condition of a Model or Dataset. The condition Ready
+                    is False while the URL, Secret or data is unusable.
                   type: object
                   properties:
                     type:
@@ -516,8 +516,10 @@ spec:
                     required:
                     - name
                   hardExampleMining:
-                    description: 'How a worker detects hard examples: an algorithm
-                      of the worker''s library, and its parameters.'
+                    description: |-
+                      The algorithm with which a worker detects hard examples, which are inputs that its model is unsure about.
+
+                      `name` selects an algorithm of the worker's library, and `parameters` are passed to that algorithm.
                     type: object
                     properties:
                       name:
@@ -813,7 +815,8 @@ spec:
                   description: |-
                     The commit of a model that the pods of a worker have downloaded from a model hub.
 
-                    If `hubUnreachable` is true, the pods use an earlier download, and a newer commit may exist.
+                    If `hubUnreachable` is true, the hub could not be reached, so the pods use an earlier download from their node's
+                    cache. The hub may have a newer commit.
                   type: object
                   properties:
                     worker:
@@ -831,8 +834,8 @@ spec:
               conditions:
                 type: array
                 items:
-                  description: 'A condition of a service. Types: Pending, Running,
-                    Failed; none of them is final.'
+                  description: A condition of a service. The types are Pending, Running
+                    and Failed. A service can recover from Failed.
                   type: object
                   properties:
                     type:
@@ -1380,7 +1383,8 @@ spec:
                   description: |-
                     The commit of a model that the pods of a worker have downloaded from a model hub.
 
-                    If `hubUnreachable` is true, the pods use an earlier download, and a newer commit may exist.
+                    If `hubUnreachable` is true, the hub could not be reached, so the pods use an earlier download from their node's
+                    cache. The hub may have a newer commit.
                   type: object
                   properties:
                     worker:
@@ -1414,9 +1418,10 @@ spec:
                 maxItems: 0
               inputs:
                 description: |-
-                  The Models and Datasets that all pods of a run use, including pods that are created later.
+                  The Models and Datasets that all pods of the job's current run use, including pods that are created later.
 
-                  Changing the spec starts a new run with a different `specHash`.
+                  A run is the execution of one version of the job's spec. Changing the spec starts a new run with a different
+                  `specHash`.
                 type: object
                 properties:
                   specHash:
@@ -1424,8 +1429,10 @@ spec:
                   objects:
                     type: array
                     items:
-                      description: A Model or Dataset as it was when a run started.
-                        The URL lacks its credentials, and its query is hashed.
+                      description: |-
+                        A Model or Dataset as it was when the job's workers started.
+
+                        Credentials are removed from the URL. The URL's query string is stored only as a hash, in `queryHash`.
                       type: object
                       properties:
                         kind:
@@ -2248,8 +2255,10 @@ spec:
                     required:
                     - condition
                   hardExampleMining:
-                    description: 'How a worker detects hard examples: an algorithm
-                      of the worker''s library, and its parameters.'
+                    description: |-
+                      The algorithm with which a worker detects hard examples, which are inputs that its model is unsure about.
+
+                      `name` selects an algorithm of the worker's library, and `parameters` are passed to that algorithm.
                     type: object
                     properties:
                       name:
@@ -2301,8 +2310,10 @@ spec:
               conditions:
                 type: array
                 items:
-                  description: 'A condition of a stage. Types: Waiting, Ready, Starting,
-                    Running, Completed, Failed. `data` is JSON.'
+                  description: |-
+                    A condition of one stage of a learning job.
+
+                    The types are Waiting, Ready, Starting, Running, Completed and Failed. `data` is a string that contains JSON.
                   type: object
                   properties:
                     type:
@@ -3032,8 +3043,10 @@ spec:
               conditions:
                 type: array
                 items:
-                  description: 'A condition of a stage. Types: Waiting, Ready, Starting,
-                    Running, Completed, Failed. `data` is JSON.'
+                  description: |-
+                    A condition of one stage of a learning job.
+
+                    The types are Waiting, Ready, Starting, Running, Completed and Failed. `data` is a string that contains JSON.
                   type: object
                   properties:
                     type:
@@ -3791,8 +3804,10 @@ spec:
             - trackingWorkers
             - reidWorkers
           status:
-            description: The observed state. `active` counts the available workers,
-              and `failed` the workers that currently cannot run.
+            description: |-
+              The observed state of a service.
+
+              `active` is the number of available workers. `failed` is the number of workers that currently cannot run.
             type: object
             properties:
               startTime:
@@ -3826,7 +3841,8 @@ spec:
                   description: |-
                     The commit of a model that the pods of a worker have downloaded from a model hub.
 
-                    If `hubUnreachable` is true, the pods use an earlier download, and a newer commit may exist.
+                    If `hubUnreachable` is true, the hub could not be reached, so the pods use an earlier download from their node's
+                    cache. The hub may have a newer commit.
                   type: object
                   properties:
                     worker:
@@ -3844,8 +3860,8 @@ spec:
               conditions:
                 type: array
                 items:
-                  description: 'A condition of a service. Types: Pending, Running,
-                    Failed; none of them is final.'
+                  description: A condition of a service. The types are Pending, Running
+                    and Failed. A service can recover from Failed.
                   type: object
                   properties:
                     type:
@@ -4336,8 +4352,10 @@ spec:
             - trackingWorkers
             - reidWorkers
           status:
-            description: The observed state. `active` counts the available workers,
-              and `failed` the workers that currently cannot run.
+            description: |-
+              The observed state of a service.
+
+              `active` is the number of available workers. `failed` is the number of workers that currently cannot run.
             type: object
             properties:
               startTime:
@@ -4371,7 +4389,8 @@ spec:
                   description: |-
                     The commit of a model that the pods of a worker have downloaded from a model hub.
 
-                    If `hubUnreachable` is true, the pods use an earlier download, and a newer commit may exist.
+                    If `hubUnreachable` is true, the hub could not be reached, so the pods use an earlier download from their node's
+                    cache. The hub may have a newer commit.
                   type: object
                   properties:
                     worker:
@@ -4389,8 +4408,8 @@ spec:
               conditions:
                 type: array
                 items:
-                  description: 'A condition of a service. Types: Pending, Running,
-                    Failed; none of them is final.'
+                  description: A condition of a service. The types are Pending, Running
+                    and Failed. A service can recover from Failed.
                   type: object
                   properties:
                     type:
@@ -4480,8 +4499,10 @@ spec:
           metadata:
             type: object
           spec:
-            description: The model, and the worker that uses it. Only the Deployment
-              fields `replicas` and `template` are used.
+            description: |-
+              The model, and the worker that uses it.
+
+              The spec accepts the fields of a Deployment, but of those only `replicas` and `template` are used.
             type: object
             properties:
               template:
@@ -4754,7 +4775,8 @@ spec:
                   description: |-
                     The commit of a model that the pods of a worker have downloaded from a model hub.
 
-                    If `hubUnreachable` is true, the pods use an earlier download, and a newer commit may exist.
+                    If `hubUnreachable` is true, the hub could not be reached, so the pods use an earlier download from their node's
+                    cache. The hub may have a newer commit.
                   type: object
                   properties:
                     worker:
@@ -4772,8 +4794,8 @@ spec:
               conditions:
                 type: array
                 items:
-                  description: 'A condition of a service. Types: Pending, Running,
-                    Failed; none of them is final.'
+                  description: A condition of a service. The types are Pending, Running
+                    and Failed. A service can recover from Failed.
                   type: object
                   properties:
                     type:
@@ -4879,7 +4901,8 @@ spec:
           metadata:
             type: object
           spec:
-            description: The worker.
+            description: The worker that re-identifies objects, described by the fields
+              of a Kubernetes Job.
             type: object
             properties:
               template:
@@ -5155,7 +5178,8 @@ spec:
                   description: |-
                     The commit of a model that the pods of a worker have downloaded from a model hub.
 
-                    If `hubUnreachable` is true, the pods use an earlier download, and a newer commit may exist.
+                    If `hubUnreachable` is true, the hub could not be reached, so the pods use an earlier download from their node's
+                    cache. The hub may have a newer commit.
                   type: object
                   properties:
                     worker:
@@ -5189,9 +5213,10 @@ spec:
                 maxItems: 0
               inputs:
                 description: |-
-                  The Models and Datasets that all pods of a run use, including pods that are created later.
+                  The Models and Datasets that all pods of the job's current run use, including pods that are created later.
 
-                  Changing the spec starts a new run with a different `specHash`.
+                  A run is the execution of one version of the job's spec. Changing the spec starts a new run with a different
+                  `specHash`.
                 type: object
                 properties:
                   specHash:
@@ -5199,8 +5224,10 @@ spec:
                   objects:
                     type: array
                     items:
-                      description: A Model or Dataset as it was when a run started.
-                        The URL lacks its credentials, and its query is hashed.
+                      description: |-
+                        A Model or Dataset as it was when the job's workers started.
+
+                        Credentials are removed from the URL. The URL's query string is stored only as a hash, in `queryHash`.
                       type: object
                       properties:
                         kind:
@@ -5618,7 +5645,8 @@ spec:
                   description: |-
                     The commit of a model that the pods of a worker have downloaded from a model hub.
 
-                    If `hubUnreachable` is true, the pods use an earlier download, and a newer commit may exist.
+                    If `hubUnreachable` is true, the hub could not be reached, so the pods use an earlier download from their node's
+                    cache. The hub may have a newer commit.
                   type: object
                   properties:
                     worker:
@@ -5652,9 +5680,10 @@ spec:
                 maxItems: 0
               inputs:
                 description: |-
-                  The Models and Datasets that all pods of a run use, including pods that are created later.
+                  The Models and Datasets that all pods of the job's current run use, including pods that are created later.
 
-                  Changing the spec starts a new run with a different `specHash`.
+                  A run is the execution of one version of the job's spec. Changing the spec starts a new run with a different
+                  `specHash`.
                 type: object
                 properties:
                   specHash:
@@ -5662,8 +5691,10 @@ spec:
                   objects:
                     type: array
                     items:
-                      description: A Model or Dataset as it was when a run started.
-                        The URL lacks its credentials, and its query is hashed.
+                      description: |-
+                        A Model or Dataset as it was when the job's workers started.
+
+                        Credentials are removed from the URL. The URL's query string is stored only as a hash, in `queryHash`.
                       type: object
                       properties:
                         kind:

@@ -43,9 +43,9 @@ InformersError
 ├── FIFOClosed                           the queue is closed and empty
 └── Timeout                              (also TimeoutError) a wait timed out
 
-Every `RequestError` has two flags. `retriable` says whether the same call may succeed later without any other change.
-`maybe_applied` says whether a write may have taken effect although the request failed. `maybe_applied` is False for
-reads, and when the server's response shows that the write was not applied.
+Every `RequestError` has two flags. `retriable` says whether the same call might succeed if it is simply repeated later.
+`maybe_applied` says whether a write might have taken effect although the request failed. `maybe_applied` is always
+False for reads. It is also False if the server's response shows that the write was not applied.
 """
 
 from __future__ import annotations
@@ -126,7 +126,7 @@ class RequestError(InformersError):
 
     @property
     def retriable(self) -> bool:
-        """Whether the same call may succeed later without any other change."""
+        """Whether the same call might succeed if it is simply repeated later."""
         return False
 
     def _where(self) -> str:
@@ -373,8 +373,8 @@ _BY_REASON: Mapping[str, type[ApiError]] = {
     "Timeout": ServerTimeoutError,
 }
 
-# Used for bodies without a known reason. 404 is left out on purpose: a 404 without a reason comes from a load
-# balancer, not from an API server.
+# The error class for each status code, used if the `Status` body has no known reason. 404 is left out on purpose: a 404
+# without a reason comes from a load balancer, not from an API server, and must not become a `NotFoundError`.
 _BY_STATUS: Mapping[int, type[ApiError]] = {
     400: BadRequestError,
     401: UnauthorizedError,
@@ -394,7 +394,7 @@ _BY_STATUS: Mapping[int, type[ApiError]] = {
 
 
 def _seconds(value: object) -> float | None:
-    """Return retryAfterSeconds, or None if it is missing, invalid or zero."""
+    """Return the value of a retryAfterSeconds field as a float, or None if the value is missing, invalid or zero."""
     if isinstance(value, bool) or not isinstance(value, int | float) or value <= 0:
         return None
     return float(value)
@@ -403,8 +403,8 @@ def _seconds(value: object) -> float | None:
 class TransportError(RequestError):
     """No complete response was received. The message names the address and the reason.
 
-    `address` is the server's scheme, host and port. `maybe_applied` is True once the client has sent any part of
-    a write.
+    `address` is the server's scheme, host and port. `maybe_applied` is True if the request was a write and the client
+    had already sent any part of it.
     """
 
     def __init__(
@@ -489,7 +489,7 @@ class SelectorError(InformersError, ValueError):
 
 
 class ScopeError(InformersError, ValueError):
-    """A cluster-scoped kind was requested in a namespace; the message names both."""
+    """A namespace was given for a cluster-scoped kind, or is missing for a namespaced kind."""
 
 
 class InvalidNameError(InformersError, ValueError):

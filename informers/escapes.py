@@ -31,7 +31,8 @@ def _decode_backslash(escape: str) -> str:
         return _CONTROLS.get(letter, letter)
     if letter == "u":
         return str(json.loads(f'"{escape}"'))
-    if letter == "U" or len(digits) == 2:  # in the repr of a string, \xa0 is a character and not a byte
+    # In the repr of a Python string, a single escape such as \xa0 stands for a whole character, not for a UTF-8 byte.
+    if letter == "U" or len(digits) == 2:
         return chr(int(digits, 16))
     return unquote(escape.replace("\\x", "%"))
 
@@ -50,16 +51,18 @@ _ENCODINGS: tuple[tuple[re.Pattern[str], Callable[[str], str]], ...] = (
 def find_escaped(text: str, values: Collection[str]) -> list[tuple[int, int]]:
     """Return the start and end position of each occurrence of the values in `text`.
 
-    No value may be an empty string. The returned ranges may overlap.
+    `values` must not contain an empty string. The returned ranges may overlap.
     """
-    # In a URL, "+" stands for a space in the query but not in the path. So the search treats "+" and " " as equal.
+    # In a URL, "+" can stand for a space (in the query) or for itself (in the path). To find a value in both places,
+    # the search treats "+" and " " as equal.
     return list(_find(text, {value.replace("+", " ") for value in values}, _MAX_LAYERS, {})) if values else []
 
 
 def _find(text: str, values: set[str], layers: int, searched: dict[str, int]) -> Iterator[tuple[int, int]]:
     """Yield the matches in `text`, and in the texts that result from decoding up to `layers` layers of escapes.
 
-    To avoid repeated work, `searched` maps each text that was already searched to the value of `layers` at that time.
+    `searched` prevents repeated work. It maps each text that was already searched to the number of layers that were
+    left to decode in that search.
     """
     if searched.get(text, -1) >= layers:
         return
@@ -77,7 +80,10 @@ def _find(text: str, values: set[str], layers: int, searched: dict[str, int]) ->
 
 
 def _decode(text: str, pattern: re.Pattern[str], decode: Callable[[str], str]) -> tuple[str, Callable[[int], int]]:
-    """Decode one layer of escapes. Return the result, and a function that maps its positions to positions in `text`."""
+    """Decode one layer of escapes in `text`.
+
+    Return the decoded text, and a function that converts a position in the decoded text to the position in `text`.
+    """
     positions: list[int] = []  # the position of each decoded escape in the result
     removed = [0]  # removed[n] is the number of characters by which the first n escapes have shortened the text
 

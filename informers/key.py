@@ -39,7 +39,9 @@ class ObjectKey(NamedTuple):
         :raises TypeError: `text` is not a string
         :raises ValueError: `text` has more than one slash, an empty name, or an empty namespace before a slash
         """
-        if not isinstance(text, str):  # checked by hand, because `@checked` would make `Lister.get` twice as slow
+        # The type is checked by hand, because the `@checked` decorator would make `Lister.get`, which calls this
+        # method, twice as slow.
+        if not isinstance(text, str):
             raise TypeError(f"text: expected a string, got {brief_repr(text)}")
         namespace, slash, name = text.partition("/")
         if not slash:
@@ -54,7 +56,7 @@ class ObjectKey(NamedTuple):
 
 
 class Model(Protocol):
-    """An instance of a model class. Models have no common base class, but each has metadata."""
+    """An instance of a typed class for a Kubernetes kind. Such classes have no common base, but each has `metadata`."""
 
     @property
     def metadata(self) -> object: ...
@@ -79,7 +81,8 @@ def as_key(key: Any) -> ObjectKey:
 
     Raises TypeError if the value is not a `KeyLike`, and ValueError if it is a malformed string.
     """
-    # A key that was built from the fields of a model may have the namespace None, which is replaced by "" below.
+    # An ObjectKey that was built from a model's metadata may have None as its namespace. Such a key is not returned
+    # here, so that the code below can replace None by "".
     if type(key) is ObjectKey and key.namespace is not None:
         return key
     if isinstance(key, str):

@@ -54,9 +54,9 @@ class ObjectList(msgspec.Struct, Generic[ModelT], frozen=True):
 class WatchStream(Protocol):
     """An open watch: an iterator of events that ends when the server ends the watch or when it is closed.
 
-    Raises `ApiError` for an ERROR event and `TransportError` when the connection is lost. `close` may be called from
-    any thread, more than once; a blocked read then ends with StopIteration. Implementations derive from this class and
-    need only `__next__` and `close`.
+    Iteration raises `ApiError` for an ERROR event, and `TransportError` when the connection is lost. `close` may be
+    called from any thread, and more than once. A read that is blocked when `close` is called ends with StopIteration.
+    Implementations derive from this class and need to define only `__next__` and `close`.
     """
 
     unreadable: int = 0
@@ -64,7 +64,7 @@ class WatchStream(Protocol):
     last_unreadable: str = ""
     """A description of the last event that could not be decoded."""
     unreadable_keys: Collection[ObjectKey] = ()
-    """The object keys of the events that could not be decoded, for those events whose key was readable."""
+    """The keys of the objects whose events could not be decoded. A key that was itself unreadable is not included."""
 
     @abstractmethod
     def __next__(self) -> WatchEvent: ...
@@ -93,20 +93,20 @@ class WatchStream(Protocol):
 class WatchListSupport:
     """Remembers whether a server can stream the initial list of a resource through a watch (WatchList).
 
-    All readers of the resource share one instance, and may use it from any thread.
+    All reflectors of the resource share one instance, and may use it from any thread.
     """
 
     def __init__(self) -> None:
         self.work = True
-        """Set to False by the first reader whose streamed list is rejected or does not end."""
+        """Whether streaming works. A reflector sets this to False if its streamed list is rejected or does not end."""
 
 
 class Outage:
     """Coordinates the reconnection attempts to a server that refuses connections.
 
-    All readers of a server share one instance. A refused connection costs almost nothing, and frequent attempts notice
-    quickly when the server is back, so there is no exponential backoff. Instead, one reader tries about once a second,
-    and the other readers reconnect after that reader has succeeded.
+    All reflectors that use the same server share one instance. There is no exponential backoff, because a refused
+    connection costs almost nothing, and frequent attempts notice quickly when the server is back. Instead, one
+    reflector tries about once a second, and the other reflectors reconnect after that reflector has succeeded.
 
     The methods may be called from any thread. At worst, a race causes one extra attempt.
     """
@@ -139,15 +139,18 @@ class Outage:
 class ListWatch(Protocol):
     """The source from which a reflector lists and watches objects.
 
-    The `timeout` arguments limit a list request, or the time to open a watch. A list may exceed its timeout as long as
-    it makes progress. Implementations derive from this class and need to define only `list` and `watch`.
+    The `timeout` arguments limit the duration of a list request, or the time to open a watch. A list request may take
+    longer than its timeout as long as it makes progress. Implementations derive from this class and need to define only
+    `list` and `watch`.
     """
 
     description: str = ""
     """The name of the source in log and error messages."""
     watch_list_support: WatchListSupport | None = None
     outage: Outage | None = None
-    """If sources share `outage` and `watch_list_support`, their readers share what they learn about the server."""
+    """Sources that share their `outage` and `watch_list_support` objects let their reflectors share what they learn:
+    whether the server refuses connections, and whether it can stream lists.
+    """
     compress: Compress | None = None
     """The function that informers call to compress the objects they receive. If None, the cache is not compressed."""
 
@@ -169,8 +172,8 @@ class ListWatch(Protocol):
         :param limit: the maximum number of objects in the page; None for all
         :param continue_: the token from the previous page
         :param timeout: seconds that the request may take
-        :raises ApiError: the server returned an error. It is an `ExpiredError` if the version or the token is too old,
-            and a `KindNotFoundError` if the kind is not served (in which case a cache keeps its objects).
+        :raises ApiError: the server returned an error. The error is an `ExpiredError` if the version or the token is
+            too old. It is a `KindNotFoundError` if the kind is not served; a cache then keeps the objects that it has.
         :raises TransportError: no complete response arrived
         :raises MalformedResponseError: the response is not a list
         """
@@ -191,7 +194,7 @@ class ListWatch(Protocol):
 
         :param resource_version: the watch delivers the changes that were made after this version
         :param timeout_seconds: how long the source should keep the stream open
-        :param allow_bookmarks: ask for BOOKMARK events, which only advance the version
+        :param allow_bookmarks: ask for BOOKMARK events, which report a newer resourceVersion but no changed object
         :param send_initial_events: begin with the current objects as ADDED events, followed by a bookmark (KEP-3157)
         :param resource_version_match: "NotOlderThan" with `send_initial_events`, otherwise None
         :param timeout: seconds that opening the watch may take
@@ -214,7 +217,7 @@ class ListWatch(Protocol):
         """Return the uid and resourceVersion of every object, and the resourceVersion of the list.
 
         A reflector calls this method to confirm that a cache is up to date without fetching whole objects. The default
-        implementation returns None, which is suitable for a source where a full list costs no more.
+        implementation returns None, which is suitable if listing the whole objects is as cheap as listing the versions.
 
         :param timeout: seconds that each request may take
         :raises RequestError: for the same reasons as `list`
@@ -224,13 +227,13 @@ class ListWatch(Protocol):
     def is_namespaced(self) -> bool | None:
         """Return whether the objects have a namespace, or None (the default) if that is not known. Does not block.
 
-        When a lookup finds nothing, a lister calls this method to check whether the key wrongly has, or lacks, a
-        namespace.
+        When a key is not in the cache, a lister calls this method to detect a mistake in the key: a namespace for a
+        cluster-scoped kind, or no namespace for a namespaced kind.
         """
         return None
 
     def for_one_reader(self) -> ListWatch:
-        """Return a source of the same scope that can be interrupted without affecting other readers."""
+        """Return a source for the same objects, whose `interrupt` does not affect the other users of this source."""
         return self
 
     def interrupt(self) -> None:

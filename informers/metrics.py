@@ -29,7 +29,8 @@ __all__ = ["InformerMetricsProvider", "PrometheusEventMetrics", "PrometheusInfor
 
 _Labels = tuple[str, ...]
 
-# A float64 represents 15 decimal digits exactly. client-go also exports the last 15 digits of a resourceVersion.
+# Only the last 15 digits of a resourceVersion are exported, as in client-go, because a Prometheus value is a float64,
+# which represents 15 decimal digits exactly.
 _VERSION_DIGITS = 15
 _SECONDS = (0.005, 0.025, 0.1, 0.25, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0, 60.0)
 _BYTES = (64.0, 256.0, 512.0, 1024.0, 4096.0, 16384.0, 65536.0, 262144.0, 1048576.0, 4194304.0, 16777216.0)
@@ -120,8 +121,8 @@ class PrometheusInformerMetrics:
     These metrics have the labels `name` and `handler`: `informer_handler_pending`, `informer_handler_delivered_total`,
     `informer_handler_coalesced_total` and `informer_handler_failed_total`.
 
-    If several informers have the same name, their values are added up, except that the maximum is reported for the
-    resourceVersion and the lag. An informer that has been garbage collected is no longer reported.
+    If several informers have the same name, their values are added up. The exceptions are the resourceVersion and the
+    lag, for which the maximum is reported. An informer that has been garbage collected is no longer reported.
 
     :param registry: the registry for the metrics; None creates a new registry, available as the attribute `registry`
     """

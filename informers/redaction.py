@@ -23,7 +23,8 @@ __all__ = ["redact", "redact_record"]
 
 REDACTED = "[redacted]"
 
-# Shorter secrets are not replaced. They may occur inside ordinary words, and the gaps in those words would reveal them.
+# Secrets shorter than this are not redacted. A very short secret may also occur inside ordinary words, and a reader
+# could then guess the secret from the letters that are missing from those words.
 _SHORTEST_SECRET = 6
 _SCHEME = re.compile(r"[a-z][a-z0-9+.-]{0,30}:/+", re.IGNORECASE)
 _URL = re.compile(
@@ -54,7 +55,7 @@ _SECRET_PATH = re.compile(
 _NAME = r"[\w.:@/-]{0,253}"
 _FIELD = rf"(?:metadata|data|stringData|type|immutable|spec|patch)(?:\.[\w.-]{{1,253}}|\[{_NAME}\])?"
 _TEXT = r'"[^"]{0,253}"'
-# Phrases that kube-apiserver uses in messages about a Secret, and that contain none of the Secret's values.
+# Phrases that kube-apiserver uses in messages about a Secret. None of these phrases contains a value of the Secret.
 _HARMLESS_PHRASES = (
     rf'^(?:\w{{1,30}}|tokenreviews[\w.]{{0,30}})?(?: "{_NAME}")? (?:not found|already exists|is forbidden|is invalid)',
     rf'^Operation cannot be fulfilled on \w+ "{_NAME}"',
@@ -84,9 +85,9 @@ _HARMLESS_PHRASES = (
     r"^Expected `[\w |]+`(?:, got `\w+`)?|^Object missing required field `[\w.-]+`|at `\$[\w.\[\]-]*`$",
 )
 _HARMLESS = re.compile(f"({'|'.join(_HARMLESS_PHRASES)})")
-# Matches a 403 message from an authorizer or a built-in admission plugin. Both are safe to show: an authorizer never
-# sees the object, and the built-in plugins never quote its data. The pattern does not match the message of a webhook,
-# which begins differently, or the message of an admission policy, which contains "denied request".
+# This pattern matches a 403 message from an authorizer or a built-in admission plugin. Both messages are safe to show:
+# an authorizer never sees the object, and the built-in plugins never quote its data. The pattern does not match the
+# message of a webhook, which begins differently, or of an admission policy, which contains "denied request".
 _FORBIDDEN_BY_SERVER = re.compile(rf'[a-z0-9.]{{1,253}}(?: "{_NAME}")? is forbidden: (?!.*denied request)', re.DOTALL)
 _SEPARATORS = re.compile(r"[\s:,.\[\]-]{0,4}")
 
@@ -100,8 +101,9 @@ def redact_url(url: str) -> str:
     scheme = match[0] if (match := _SCHEME.match(url)) else ""
     rest = url.removeprefix(scheme)
     userinfo = match[0] if (match := _END_OF_USERINFO.match(rest)) else ""
-    if userinfo and (":" in userinfo or "/" not in userinfo):  # otherwise the @ comes after the host
-        # The URL is ambiguous: either the password contains a "?", or the query contains an "@".
+    if userinfo and (":" in userinfo or "/" not in userinfo):  # otherwise the @ is in the path, and ends no password
+        # A "?" before the "@" is ambiguous: either the password contains the "?", or the query contains the "@".
+        # Since either part could be secret, redact everything after the scheme.
         if _QUERY.search(userinfo):
             return scheme + REDACTED
         rest = f"{REDACTED}@{rest.removeprefix(userinfo)}"
@@ -150,8 +152,8 @@ def is_secret_path(path: str) -> bool:
 def redact_secret_message(message: str) -> str:
     """Redact an error or warning about a Secret, keeping only the API server's standard phrases.
 
-    These phrases say which field violated which rule. The message of a 403 is kept unchanged, unless it comes from a
-    webhook or an admission policy.
+    The standard phrases say, for example, which field violated which rule. The message of a 403 response is kept
+    unchanged, unless it comes from a webhook or an admission policy.
 
     :param message: the server's text, which may quote a value
     """
@@ -176,7 +178,7 @@ def redact_status(status: Mapping[str, Any], redact_message: Callable[[str], str
         result = dict(fields)
         if isinstance(message := result.get("message"), str):
             result["message"] = redact_message(message)
-        # A reason should be a CamelCase word, but some webhooks put their message there.
+        # A reason should be a CamelCase word, but some webhooks put their message into the `reason` field.
         if isinstance(reason := result.get("reason"), str) and not re.fullmatch(r"(?:[A-Z][a-z]+)*", reason):
             result["reason"] = redact_message(reason)
         return result
@@ -199,7 +201,7 @@ def redact_record(record: logging.LogRecord) -> bool:
     """
     try:
         message = record.getMessage()
-    except Exception:  # noqa: BLE001 - let the handler report a bad format; raising here would fail the logging call
+    except Exception:  # noqa: BLE001 - raising would fail the logging call; the log handler reports bad format strings
         return True
     if (safe := redact(message)) != message:
         record.msg, record.args = safe, ()
@@ -213,8 +215,8 @@ def redact_record(record: logging.LogRecord) -> bool:
 def brief_repr(value: object) -> str:
     """Return a short, redacted `repr` of an invalid argument, for use in an error message.
 
-    :param value: any value. A mapping or a model may be a Secret, so only the keys of a mapping and the class of a
-        model are shown.
+    :param value: any value. A mapping or a model instance could be a Secret, so its values are never shown. A mapping
+        is described by its keys, and a model instance by its class.
     """
     return _BriefRepr().repr(value)
 

@@ -63,7 +63,9 @@ class Document:
     lines: Mapping[FieldPath, int]
 
     def line(self, *path: str | int) -> int:
-        """Return the line number of a field, counted from 1. For a missing field, use its nearest existing parent.
+        """Return the line number of a field, counted from 1.
+
+        If the field does not exist, return the line number of its nearest existing parent.
 
         :param path: names and list indexes, such as ``"spec", "ports", 0``
         """
@@ -187,7 +189,8 @@ class _Reader:
             self._lines[*path, key] = _line(event)
             value = self._read(next(self._events), (*path, key), depth)
             if key == "<<" and isinstance(event, yaml.ScalarEvent) and not event.style:
-                # Unlike in the YAML specification, merged fields override the fields that precede the merge key.
+                # As in kubectl, and unlike in the YAML specification, the fields that the merge key "<<" brings in
+                # override the fields that precede the merge key.
                 for merged in reversed(value) if isinstance(value, list) else [value]:
                     if not isinstance(merged, dict):
                         raise YAMLError("expected a mapping or a list of mappings after <<", _line(event))
@@ -250,12 +253,16 @@ def _resolve(text: str) -> str | float | None:
         if -(2**63) <= integer < 2**64:
             return integer
     if _FLOAT.fullmatch(digits) and math.isfinite(number := float(digits)):
-        return int(number) if number.is_integer() and abs(number) < 2**63 else number  # Go writes 1.0 as 1
+        # kubectl's conversion to JSON writes 1.0 as 1, so a float with a whole value becomes an integer here too.
+        return int(number) if number.is_integer() and abs(number) < 2**63 else number
     return text
 
 
 class _Dumper(yaml.SafeDumper):
-    """A dumper that writes no aliases, and also quotes strings that kubectl, unlike PyYAML, reads as another type."""
+    """A dumper that writes YAML for kubectl, without aliases.
+
+    PyYAML leaves some strings unquoted that kubectl would read as booleans or numbers. This dumper quotes them.
+    """
 
     def represent_data(self, data: Any) -> yaml.Node:
         if isinstance(data, str):

@@ -1,8 +1,8 @@
 """`BootClock`: a clock that keeps running while the machine is suspended.
 
-With this clock, a leader notices that its lease has expired when the machine resumes. However, the timeout of a wait
-still does not include the time for which the machine is suspended. So callers must wait in short steps of at most
-`WAKE_INTERVAL`, and read the clock after each step.
+With this clock, a leader whose lease expired during a suspension notices the expiry when the machine resumes. However,
+the timeout of a blocking wait does not advance during a suspension, so a long wait would end too late. Callers must
+therefore wait in short steps of at most `WAKE_INTERVAL`, and read the clock after each step.
 """
 
 from __future__ import annotations

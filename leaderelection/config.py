@@ -2,15 +2,16 @@
 
 Let L be the lease duration as it is stored (in whole seconds), D the renew deadline, R the retry period and J the
 jitter. Assume that every clock runs at between 1 - drift and 1 + drift times the rate of real time. A leader stops D
-seconds after it *sent* its last acknowledged renewal. A standby waits L seconds after it *saw* the last change of the
-Lease. So the terms of two leaders never overlap if
+seconds after it *sent* its last acknowledged renewal. Another candidate takes over L seconds after it *saw* the last
+change of the Lease. So the terms of two leaders (the periods in which they lead) never overlap if
 
     margin = L / (1 + drift) - D / (1 - drift) - stall - exit_time >= 0
 
 If the margin is negative, two terms overlap by at most -margin seconds. `stall` is the longest pause of the process
 around its deadline, caused for example by garbage collection, a paused VM or CPU starvation. `exit_time` is how long
-the worker's effects continue after the worker was asked to stop. In general, `stall` has no upper bound, so only
-fencing can guarantee that a former leader does not act after a pause.
+the worker's effects continue after the worker was asked to stop. In general, `stall` has no upper bound, so no margin
+can guarantee that a former leader does not act after a pause. That guarantee requires fencing, which means that the
+resource rejects the writes of former leaders.
 """
 
 from __future__ import annotations
@@ -106,7 +107,7 @@ class Config:
         return ordered and self.margin(drift=drift, stall=stall, exit_time=exit_time) >= 0
 
     def margin(self, *, drift: float = 0.0, stall: float = 0.0, exit_time: float = 0.0) -> float:
-        """Return the worst-case number of seconds between the end of one leader and the start of the next.
+        """Return the worst-case number of seconds between the end of one leader's term and the start of the next term.
 
         The docstring of `leaderelection.config` gives the formula.
 
@@ -120,7 +121,7 @@ class Config:
         return self.stored_duration / (1 + drift) - self.renew_deadline / (1 - drift) - stall - exit_time
 
     def max_overlap(self, *, drift: float = 0.0, stall: float = 0.0, exit_time: float = 0.0) -> float:
-        """Return for how many seconds two leaders may act at the same time; 0 if `margin` is not negative.
+        """Return for how many seconds two leaders might act at the same time, which is 0 if `margin` is not negative.
 
         :param drift: the largest relative error of any clock's rate, at least 0 and below 1
         :param stall: the longest pause of the process around its deadline, in seconds
@@ -129,11 +130,12 @@ class Config:
         return max(0.0, -self.margin(drift=drift, stall=stall, exit_time=exit_time))
 
     def max_failover(self, *, drift: float = 0.0, latency: float = 0.0) -> float:
-        """Return the maximum time from a crashed leader's last write until a standby leads, if the API server responds.
+        """Return the longest time from the last write of a crashed leader until another candidate leads.
 
-        The result is L / (1 - drift) + 2 R (1 + J) / (1 - drift) + 3 latency, where L is the lease duration, R the
-        retry period and J the jitter. The first term is the wait for the lease to expire. The second term covers one
-        polling interval before that wait and one after it. The third term covers three requests.
+        The calculation assumes that the API server responds. The result is
+        L / (1 - drift) + 2 R (1 + J) / (1 - drift) + 3 latency, where L is the lease duration, R the retry period and
+        J the jitter. The first part of the sum is the wait for the lease to expire. The second part covers one polling
+        interval before that wait and one after it. The third part covers three requests.
 
         :param drift: the largest relative error of any clock's rate, at least 0 and below 1
         :param latency: seconds that a request takes at most

@@ -12,14 +12,15 @@ requests. The caller sends the requests, and reports the results to the state ma
 These rules make the election safe:
 
 - A leader's deadline counts from when its last acknowledged write was *sent*. The term ends at the deadline.
-- A standby takes over only after it has seen the record unchanged for the lease duration that the *holder* wrote. The
-  standby measures that time on its own clock. A change of the uid, the resourceVersion or any other field restarts the
-  wait. The timestamps in the record are informational, and are never compared with a clock.
-- Each write specifies the version that it replaces, so only one standby can win.
-- A record counts as ours only if this core wrote its renew time. So the core can tell itself apart from another process
-  with the same identity, and it recognizes its own write even if the response was lost.
+- A candidate takes over only after it has seen the record unchanged for the lease duration that the *holder* wrote. The
+  candidate measures that time on its own clock. A change of the uid, the resourceVersion or any other field restarts
+  the wait. The timestamps in the record are informational, and are never compared with a clock.
+- Each write specifies the version that it replaces, so only one of several competing candidates can win.
+- The core remembers the renew time of each of its recent writes, and treats a record as its own only if the record has
+  one of those renew times. So the core can tell itself apart from another process with the same identity, and it
+  recognizes its own write even if the response was lost.
 - A leader that sees another holder stops at once.
-- If the Lease is missing, it may have been deleted while its leader is still active. So creating the Lease does not
+- If the Lease is missing, it might have been deleted while its leader is still active. So creating the Lease does not
   start a term. Like any other candidate, the creator must see the new record unchanged for one lease duration before it
   acquires the lock. The exception is a leader whose Lease was deleted: it creates the Lease again, and continues to
   lead if the creation succeeds before its deadline.
@@ -64,13 +65,16 @@ class Record:
     acquire_time: int | None = None
     renew_time: int | None = None
     transitions: int = 0
-    """The number of the term; each new leader increments it."""
+    """The number of the leadership term. Each new leader increments this number."""
     version: Version = _NO_VERSION
     """The version of the stored record, which the lock fills in. It is empty in a record that is yet to be written."""
     origin: object = field(default=None, compare=False, repr=False)
-    """Private data that the lock attaches to a stored record, and gets back with the record that replaces it."""
+    """Private data of the lock implementation, such as the Lease object from which this record was read.
+
+    The elector copies the data to the record that replaces this one, so the lock gets the data back in `update`.
+    """
     table: Mapping[str, str] = field(default_factory=dict, hash=False)
-    """The entries that sharded replicas write, keyed by name. Plain leader election leaves the table empty."""
+    """The entries in which sharded replicas record their shares, keyed by name. Empty if sharding is not used."""
 
     def __post_init__(self) -> None:
         if not isinstance(self.holder, str):
@@ -129,7 +133,7 @@ class Write:
     record: Record
     replaces: Version | None
     acquires: bool
-    """True if this write starts a term."""
+    """True if this write acquires the lock, and so starts a term of leadership."""
     patch: Patch | None = None
 
 
@@ -141,9 +145,9 @@ class FencingToken(NamedTuple):
     """
 
     resource_version: int
-    """The Lease's resourceVersion after the write that acquired it, or that re-created it during this term."""
+    """The Lease's resourceVersion after the leader acquired the Lease, or after it re-created a deleted Lease."""
     term: int
-    """The number of the term. Numbering restarts at 1 if the Lease was deleted and no candidate remembers it."""
+    """The number of the term. Numbering restarts at 1 if the Lease was deleted and no candidate knows the last term."""
     lease_uid: str
 
 
@@ -169,7 +173,7 @@ class ElectorCore:
         self.identity = identity
         self.config = config
         self.term: Term | None = None
-        """The current term as leader, or None. Its deadline may have passed unless `expire` was just called."""
+        """The current term as leader, or None. The term's deadline might have passed since `expire` was last called."""
         self.loss = ""
         """The reason why the lease was lost in the last term, or an empty string if it was not lost."""
         self.observed: Record | None = None
@@ -198,7 +202,7 @@ class ElectorCore:
         return True
 
     def resign(self) -> None:
-        """End the term or the candidacy voluntarily. The record stays until it is released or expires."""
+        """Stop leading or being a candidate. The stored record remains until the lock is released or expires."""
         self._end()
 
     @property
@@ -213,13 +217,16 @@ class ElectorCore:
         return seen.holder
 
     def campaign(self) -> None:
-        """Become a candidate. The candidacy ends with the next term, so call this method again after each term."""
+        """Become a candidate. When a term ends, the process stops being a candidate, so call this method again then."""
         self._candidate = True
 
     # -- attempts ----------------------------------------------------------------------------------------------------
 
     def begin(self, now: float, wall: int) -> Write | None:
-        """Start an attempt. Returns what to write at once, or None if the lock must be read first."""
+        """Start an attempt to acquire or renew the lock.
+
+        Returns the write to send at once, or None if the lock must be read first.
+        """
         self.expire(now)
         if self.term is None or self._gone:
             return None
@@ -241,7 +248,8 @@ class ElectorCore:
             return self._creation(wall)
         if self._confirm(record, now):
             return None
-        # If this process wrote the record as the holder, no other process has led since, so there is no need to wait.
+        # If the stored record is one that this process wrote as the holder, no other process has led since that write.
+        # In that case, this process can acquire the lock without waiting for the lease to expire.
         return self._acquisition(record, wall) if self._written_as_holder(record) or self._free(record, now) else None
 
     def on_write(self, write: Write, now: float) -> None:
@@ -259,7 +267,7 @@ class ElectorCore:
             self._confirm(record, now)
 
     def release(self, record: Record | None, wall: int) -> Write | None:
-        """Return the write that releases the lock, given a `record` just read, or None if the lock is not ours."""
+        """Return the write that releases the lock, or None if the freshly read `record` is not held by this process."""
         if record is None or not self._written_as_holder(record):
             return None
         # The API server rejects a lease duration of 0. With a duration of 1, a client that does not treat an empty
@@ -268,15 +276,16 @@ class ElectorCore:
         return Write(empty, record.version, acquires=False)
 
     def on_release_response(self, record: Record, now: float) -> None:
-        """Process the response to a release.
+        """Process the response to the write that released the lock.
 
-        Earlier writes are forgotten. They can no longer succeed, because the release has changed the lock's version.
+        The core forgets its earlier writes. A write that is still in flight can no longer succeed, because the release
+        has changed the lock's version.
         """
         self._observe(record, now)
         self._writes.clear()
 
     def may_hold(self) -> bool:
-        """Return whether this process may be the stored holder, because it has sent a write since the last release."""
+        """Return whether this process might hold the lock, because it has sent a write since its last release."""
         return bool(self._writes)
 
     def candidate_delay(self, random: float) -> float:
@@ -286,9 +295,9 @@ class ElectorCore:
     def next_attempt(self, planned: float, now: float, retry_after: float) -> float:
         """Return when to make the next attempt.
 
-        The result is `planned`, or a later time if the server asked the client to wait `retry_after` seconds. That
-        extra wait is limited. A leader makes its attempt early enough to get the response before its deadline, and a
-        candidate waits for one lease duration at most.
+        The result is the time `planned`, or a later time if the server asked the client to wait `retry_after` seconds.
+        That extra wait is limited. A leader makes its attempt early enough to get the response before its term ends,
+        and a candidate waits for one lease duration at most.
         """
         latest = now + self.config.lease_duration
         if self.term is not None:
@@ -322,7 +331,7 @@ class ElectorCore:
         return self._renewal(term, term.record, wall)
 
     def _still_ours(self, term: Term, record: Record) -> bool:
-        """Return whether the record belongs to our term. If it does not, end the term."""
+        """Return whether the record belongs to the term in which this process leads. If it does not, end the term."""
         if record.holder != self.identity:
             self._lose(f"{record.holder!r} holds the lock" if record.holder else "another process released the lock")
         elif not self._written_by_us(record) or record.transitions != term.number:
@@ -372,7 +381,8 @@ class ElectorCore:
     def _creation(self, wall: int) -> Write:
         """Return the write that creates a missing lock.
 
-        The record names this process as the holder, so that the other candidates also wait for one lease duration.
+        The new record names this process as the holder. If the holder were empty, other candidates would acquire the
+        lock at once, instead of waiting one lease duration for the leader of the deleted lock to stop.
         """
         last = 0 if self.observed is None else self.observed.lease_duration or 0
         ours = self._claim(max(last, self.config.stored_duration), self._highest_term, wall)

@@ -1,14 +1,14 @@
-"""`LeaderElector`: competes for a lock and runs a worker while it leads.
+"""`LeaderElector`: competes for a lock, and runs a worker function while this process is the leader.
 
 The elector adds threads and I/O to the rules in `leaderelection.core.ElectorCore`. A candidate sends its requests from
 the thread that called `run`. While another process leads, the candidate also watches the lock (see `release_watcher`).
 
-A leader has three threads:
+A *term* is the period during which one process leads. During its term, a leader has three threads:
 
 - The renewer thread renews the lease. During the term, no other thread accesses the lock.
 - The worker thread runs the user's `on_started_leading`.
-- The thread that called `run` watches the deadline. It sends no requests during the term, so a request that hangs
-  cannot delay the end of the term.
+- The thread that called `run` ends the term if the renew deadline passes. This thread sends no requests during the
+  term, so a request that hangs cannot delay the end of the term.
 """
 
 from __future__ import annotations
@@ -51,19 +51,20 @@ if TYPE_CHECKING:
 
 
 _log = logging.getLogger(__name__)
-_RELEASE_SPREAD = 0.25  # seconds over which candidates spread their attempts after a release
+_RELEASE_SPREAD = 0.25  # after the lock is released, each candidate waits a random time of up to this many seconds
 
 
 class LeaderElector:
     """Competes for a lock, and runs a worker while this process holds the lock.
 
     The worker is the function `on_started_leading`. It is called on its own thread with a `Leadership`, and must return
-    soon after `leadership.stop` is set. If the worker returns earlier, the term ends. If the worker raises an
-    exception, `run` raises `WorkerFailed`, except that `NotLeading` is not an error once the lease has been lost.
+    soon after `leadership.stop` is set. If the worker returns on its own, the term (this process's period as the
+    leader) ends. If the worker raises an exception, `run` raises `WorkerFailed`. However, `run` ignores a `NotLeading`
+    exception if the lease has been lost.
 
     The elector keeps renewing the lock until the worker has returned, and only then releases it, so no other process
     leads in the meantime. The lease is *lost* if it is not renewed by its deadline, or if the elector sees another
-    holder. After that, the elector neither renews nor releases the lock.
+    holder. Once the lease is lost, the elector neither renews nor releases the lock.
 
     The other callbacks run on the elector's own threads, so they must return quickly. Their exceptions are logged.
 
@@ -133,7 +134,7 @@ class LeaderElector:
         self._report = Reporter(self.name, identity, on_event=on_event, on_new_leader=on_new_leader, metrics=metrics)
         self._watcher = ReleaseWatcher(lock, self.name, self._on_lock_change)
         self._core = self._core_type(identity, config)
-        self._changed = threading.Condition()  # protects the core and the attributes below
+        self._changed = threading.Condition()  # protects `_core` and the attributes below
         self._running = False
         self._attempting = False
         self._leadership: Leadership | None = None
@@ -144,8 +145,8 @@ class LeaderElector:
         self._announced = ("", -1)
         self._failed_attempts = 0
         self._last_error = ""  # the error of the last attempt; empty if the attempt succeeded
-        self._released_at = math.inf  # when to make an early attempt because the watcher saw a release
-        self._renew_at = math.inf  # when to renew early, before the retry period has passed
+        self._released_at = math.inf  # when a candidate makes an early attempt because it saw that the lock is released
+        self._renew_at = math.inf  # the time of an early renewal, which is sent before the retry period has passed
         self._set_leading(False)
         after_fork(self, LeaderElector._after_fork)
 
@@ -206,8 +207,8 @@ class LeaderElector:
         """Compete for the lock, then lead for one term. Blocks until the term has ended or `stop` is set.
 
         After `stop` is set, a candidate returns within `WAKE_INTERVAL` (0.25 s), plus the time that a request in flight
-        needs to finish. A leader returns when its worker has returned. By then, all threads that `run` started have
-        ended, except for a stuck worker. You can call `run` again after it has returned.
+        needs to finish. A leader returns when its worker has returned. When `run` returns, all threads that it started
+        have ended, except for a stuck worker. You can then call `run` again.
 
         On KeyboardInterrupt, the elector also stops the worker and releases the lock, and then re-raises the interrupt.
         `on_stopped_leading` is not called in that case.
@@ -274,7 +275,7 @@ class LeaderElector:
                 self._clock.wait(self._changed, min(at - now, WAKE_INTERVAL))
 
     def _on_lock_change(self, record: Record) -> None:
-        """Schedule an early attempt if the lock was released, and cancel it if another candidate has taken the lock."""
+        """Schedule an early attempt if the lock was released, or cancel that attempt if the lock has a holder again."""
         with self._changed:
             delay = math.inf if record.holder else _RELEASE_SPREAD * self._rng.random()
             self._released_at = self._clock.now() + delay
@@ -321,15 +322,15 @@ class LeaderElector:
         self._working, self._worker_error = True, None
         try:
             worker.start()
-        except RuntimeError:  # too many threads. An interrupt is not caught, because the worker may have started
+        except RuntimeError:  # too many threads. KeyboardInterrupt is not caught, because the worker might have started
             self._working = False
             raise
 
     def _await_worker(self, worker: threading.Thread) -> None:
         """Wait until the worker has returned or `worker_timeout` has passed.
 
-        The wait is split into short steps. If Ctrl-C arrives just before a wait begins, Python raises KeyboardInterrupt
-        only when that wait has ended.
+        The wait is split into short steps, so that Ctrl-C takes effect promptly. If Ctrl-C arrives just before a wait
+        begins, Python raises KeyboardInterrupt only when that wait has ended.
         """
         end = time.monotonic() + self._worker_timeout
         while self._working and (left := end - time.monotonic()) > 0:
@@ -348,8 +349,8 @@ class LeaderElector:
         while True:
             with self._core_locked() as core:
                 now = self._clock.now()
-                # Check the deadline first. If the worker has returned because the deadline passed, the term must be
-                # reported as lost.
+                # Check the renew deadline before checking whether the worker has returned. If the worker returned
+                # because the deadline passed, the lease must be reported as lost.
                 core.expire(now)
                 if not self._working:
                     return True
@@ -361,7 +362,7 @@ class LeaderElector:
                     return False
                 stall = max(now - wake_at, 0.0)
                 wake_at = math.inf
-                # If the lease was just lost, skip the wait, so that `_core_locked` reports the loss without delay.
+                # If the lease was just lost, skip the wait. The loss is reported only when this `with` block ends.
                 if core.term is not None or leadership.over:
                     deadline = math.inf if core.term is None else core.term.deadline
                     wake_at = min(now + WAKE_INTERVAL, give_up_at, deadline)
@@ -402,12 +403,12 @@ class LeaderElector:
             self._attempting = False
             self._changed.notify_all()
         if renewer.ident is not None:
-            renewer.join()  # a request in flight delays this by its timeout at most
+            renewer.join()  # if a request is in flight, the join waits for that request's timeout at most
 
     # -- requests to the lock ----------------------------------------------------------------------------------------
 
     def _attempt(self) -> float:
-        """Make one attempt to acquire or renew the lock, and update the core.
+        """Make one attempt to acquire or renew the lock, and pass the results to the state machine (`_core`).
 
         Returns the seconds that the server asked us to wait, usually 0. Errors are reported instead of being raised.
         """
@@ -505,7 +506,7 @@ class LeaderElector:
         _log.warning("%s: the lease was not released and will expire", self.name)
 
     def _record_to_release(self) -> Record | None:
-        """Return a known record on which the release can be based, or None if the lock must be read first."""
+        """Return a previously seen record from which to build the release, or None if the lock must be read first."""
         return None
 
     def _on_released(self, stored: Record) -> None:
@@ -524,9 +525,10 @@ class LeaderElector:
 
     @contextmanager
     def _core_locked(self) -> Iterator[ElectorCore]:
-        """Yield the core while holding `_changed`.
+        """Yield the election's state machine (`_core`) while holding the condition `_changed`.
 
-        When the block ends, `_changed` is released, and then the callbacks for any changes of the core are called.
+        When the block ends, `_changed` is released. After that, the changes made in the block, such as a new leader or
+        a lost lease, are reported to the callbacks.
         """
         with self._changed:
             yield self._core
@@ -535,7 +537,7 @@ class LeaderElector:
             call()
 
     def _settle(self) -> list[Callable[[], None]]:
-        """Update the `Leadership` from the core. Returns the callbacks to call after `_changed` has been released."""
+        """Update the `Leadership` from `_core`, and return the callbacks to call after `_changed` has been released."""
         calls: list[Callable[[], None]] = []
         term, leadership = self._core.term, self._leadership
         if term is not None:

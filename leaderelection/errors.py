@@ -3,7 +3,7 @@
 ElectionError
 ├── ElectionConfigError          invalid or unsafe settings (also ValueError)
 ├── AlreadyRunning       `run` was called while the elector is running
-├── NotLeading           this process may not act now (`Leadership.guard`)
+├── NotLeading           this process must not act as the leader now (`Leadership.guard`)
 │   └── Superseded       a later leader has written the object (`fenced_update`)
 ├── NotRenewed           the worker still runs although its lease has expired (`LeaderElector.check`)
 ├── WorkerFailed         the worker raised; its exception is the cause
@@ -40,15 +40,15 @@ class ElectionConfigError(ElectionError, ValueError):
 
 
 class AlreadyRunning(ElectionError):
-    """`LeaderElector.run` was called while it is running in another thread."""
+    """`LeaderElector.run` was called while the same elector is already running in another thread."""
 
 
 class NotLeading(ElectionError):
-    """This process may not act now: its term has ended or was not renewed in time."""
+    """This process must not act as the leader, because its term has ended or its lease was not renewed in time."""
 
 
 class Superseded(NotLeading):
-    """The write was not sent, or was rejected by the API server, because a later leader has written the object."""
+    """A later leader has written the object, so this leader's write was not sent or was rejected by the API server."""
 
 
 class NotRenewed(ElectionError):
@@ -56,7 +56,7 @@ class NotRenewed(ElectionError):
 
 
 class WorkerFailed(ElectionError):
-    """The worker raised an exception, which ended its term. The worker's exception is available as `__cause__`."""
+    """The worker raised an exception, which ended the leader's term. The exception is available as `__cause__`."""
 
 
 class WorkerStuck(ElectionError):
@@ -69,7 +69,7 @@ class FailureReason(StrEnum):
     FORBIDDEN = "forbidden"
     """The credentials are invalid, or do not have the required permission."""
     NOT_FOUND = "not_found"
-    """The namespace does not exist, or the server does not know the kind."""
+    """The namespace does not exist, or the API server does not serve the Lease kind."""
     CONFLICT = "conflict"
     """Another process wrote the lock first."""
     THROTTLED = "throttled"
@@ -80,7 +80,7 @@ class FailureReason(StrEnum):
 
 
 class LockError(ElectionError):
-    """The lock could not be read or written. It may be unknown whether a write was applied.
+    """The lock could not be read or written. A write that failed with this error might still have been applied.
 
     The attribute `retry_after` is the number of seconds that the server asked the client to wait, or 0.
     """

@@ -1,8 +1,9 @@
 """`fenced_update`: writes an object only if no later leader has written it.
 
 `Leadership.guard` alone is not enough, because this process could be paused right after the check while another process
-becomes the leader. So each write replaces exactly the resourceVersion that was read, and stores the fencing token of
-the leader's term in an annotation. If the old and the new leader both write the object, there are two cases:
+becomes the leader. So each write is conditional on the resourceVersion that was read, and stores the leader's fencing
+token in an annotation. The token is a number that grows with each new term of leadership. If the old and the new leader
+both write the object, there are two cases:
 
 - If the new leader writes first, the API server rejects the old leader's late write. The old leader reads the object
   again, finds the token of a later term in the annotation, and stops.
@@ -40,14 +41,14 @@ FENCING_ANNOTATION = "leaderelection.pysedna.io/fencing-token"
 def fenced_update(
     leadership: Leadership, resource: Resource[ModelT], key: KeyLike, change: Callable[[dict[str, Any]], object]
 ) -> ModelT:
-    """Change or create an object, unless a later leader has written it. Returns the object as stored.
+    """Change or create an object unless a later leader has written it, and return the object as stored.
 
     `change` receives a dict and modifies it in place. The dict is a copy of the stored object. If the object does not
     exist yet, the dict has only a namespace and a name. After a conflict, `change` is called again with a newer copy.
     Fencing works only if every leader writes the object with this function.
 
-    The fencing token is stored in an annotation of the object. Deleting the object also deletes the token, so an old
-    leader could create the object again. To prevent that, empty the object instead of deleting it.
+    The leader's fencing token is stored in an annotation of the object. Deleting the object also deletes the token, so
+    an old leader could create the object again. To prevent that, clear the object's data instead of deleting it.
 
     :param leadership: the current term, whose fencing token is stored in the object
     :param resource: the client for the object's kind, from `Client.resource`. If the resource was created for a model
@@ -71,8 +72,8 @@ def fenced_update(
             uid, version = stored.uid, stored.resource_version
             draft = stored.to_dict()
         not_coroutine(change(draft), "change")
-        # `change` may have replaced the metadata. Restore the key, uid and resourceVersion, so that the write replaces
-        # exactly the version whose token was checked.
+        # `change` might have replaced the metadata. Restore the namespace, name, uid and resourceVersion, so that the
+        # write replaces exactly the version of the object whose fencing token was checked above.
         metadata = draft["metadata"] = dict(draft.get("metadata") or {})
         metadata.update(namespace=key.namespace, name=key.name, uid=uid, resourceVersion=version)
         annotation = {FENCING_ANNOTATION: str(leadership.token.resource_version)}
@@ -97,7 +98,7 @@ def _read(resource: Resource, key: ObjectKey) -> Object | None:
 def _check(stored: Object, leadership: Leadership) -> None:
     """Raise `Superseded` if the object has the fencing token of a later term.
 
-    An annotation that cannot be parsed counts as an earlier term, so the write replaces it.
+    If the annotation with the token cannot be parsed, it counts as an earlier term, and the caller overwrites it.
     """
     theirs, ours = version_number(stored.annotations.get(FENCING_ANNOTATION, "")), leadership.token.resource_version
     if theirs > ours:

@@ -1,4 +1,4 @@
-"""`Leadership`, which tells a worker when to stop and whether it may still act, and gives it a fencing token."""
+"""`Leadership`: tells the leader's worker when to stop and whether it may still act, and holds a fencing token."""
 
 from __future__ import annotations
 
@@ -30,8 +30,8 @@ class ElectionEventType(StrEnum):
 class ElectionEvent:
     """An event that an elector reports.
 
-    `term` is the number of the term that the event concerns, or -1 if there is no such term. `message` is a
-    human-readable description. `reason` is set only for ATTEMPT_FAILED.
+    `term` is the number of the leadership term that the event concerns, or -1 if the event concerns no term. `message`
+    is a human-readable description. `reason` is set only for ATTEMPT_FAILED.
     """
 
     type: ElectionEventType
@@ -42,11 +42,12 @@ class ElectionEvent:
 
 
 class Leadership:
-    """One term of a leader, passed to its worker. Thread-safe.
+    """One term of a leader, which is one uninterrupted period of leadership. Thread-safe.
 
-    The worker runs until `stop` is set, and calls `guard()` right before each action that only the leader may take. The
-    term can still end in the short time between that check and the action. Conflicts with the next leader are ruled out
-    only if the resource that the worker acts on checks the fencing `token`.
+    The elector passes this object to the worker (`on_started_leading`). The worker runs until `stop` is set, and calls
+    `guard()` right before each action that only the leader may take. The term can still end in the short time between
+    that check and the action. To rule out conflicts with the next leader, the resource that the worker acts on must
+    check the fencing `token`.
 
     :param term: the term's number, deadline and fencing token, as of the last acknowledged write
     :param clock: the clock on which the deadline is measured
@@ -78,7 +79,7 @@ class Leadership:
 
     @property
     def deadline(self) -> float:
-        """When the term ends unless it is renewed, on the elector's clock. Each acknowledged renewal extends it."""
+        """The time on the elector's clock at which the term ends. Each acknowledged renewal moves this time forward."""
         return self._deadline
 
     @property

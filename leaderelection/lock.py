@@ -56,7 +56,7 @@ _SPEC_FIELDS = {
     "renew_time": "renewTime",
 }
 _CONNECT_SECONDS = 10.0
-_WATCH_SECONDS = 60.0  # watches are short, so that a dead connection is replaced soon
+_WATCH_SECONDS = 60.0  # each watch ends after this time, so that a dead connection is replaced soon
 
 # Maps the client's errors to failure reasons. The first matching class applies.
 _REASONS: tuple[tuple[type[InformersError], FailureReason], ...] = (
@@ -77,8 +77,8 @@ class Lock(Protocol):
     """Stores one record, with compare-and-swap.
 
     Each call blocks for at most `timeout` seconds, and may raise any exception. A `LockError` gives the elector more
-    information than other exceptions. The elector counts the error's `reason` in the metrics, and delays its next
-    attempt according to `retry_after`.
+    information than other exceptions do: the elector counts the error's `reason` in the metrics, and delays its next
+    attempt according to the error's `retry_after`.
     """
 
     def get(self, timeout: float) -> Record | None:
@@ -98,7 +98,7 @@ class Lock(Protocol):
     def update(self, record: Record, version: Version, timeout: float) -> Record:
         """Replace the record if its version is `version`, and return it as stored.
 
-        `record.origin` is copied from the record that `get`, `create` or `update` returned with this version.
+        The elector copies `record.origin` from the record that `get`, `create` or `update` returned with this version.
 
         :param record: the holder, duration and times to store
         :param version: the version of the record on which the change is based
@@ -122,7 +122,7 @@ class Changes(Protocol):
 
 @runtime_checkable
 class WatchableLock(Lock, Protocol):
-    """A lock whose changes can be watched. With other locks, a candidate notices a release only at its next attempt."""
+    """A lock whose changes can be watched, so that a candidate notices a release before its next regular attempt."""
 
     def watch(self, version: Version) -> Changes:
         """Return the changes after `version`. Does not block, because the connection is opened when iteration starts.
@@ -133,7 +133,7 @@ class WatchableLock(Lock, Protocol):
 
 @runtime_checkable
 class PatchableLock(Lock, Protocol):
-    """A lock that stores `Record.table`, and lets several processes change different entries without conflicts."""
+    """A lock for sharding. It stores `Record.table`, whose entries different processes can change without conflicts."""
 
     def patch(self, patch: Patch, timeout: float) -> Record:
         """Atomically replace the record with `patch.apply_to(record)`, and return the record as stored.
@@ -149,7 +149,8 @@ class LeaseLock(WatchableLock, PatchableLock):
 
     The lock writes only the fields of the election, and preserves the labels, annotations and all other fields of the
     Lease. If a request fails, the lock raises a `LockError`, whose cause is the client's error. The lock's requests
-    never wait behind the client's other requests, because they bypass ``qps`` and use their own connections.
+    never wait behind the client's other requests, because they bypass the client's rate limit (``qps``) and use their
+    own connections.
 
     :param client: the API client. If the API server asks for a retry, the client may repeat a request within the
         request's timeout
@@ -214,8 +215,9 @@ class LeaseLock(WatchableLock, PatchableLock):
             try:
                 return _record(self._leases.patch(self.key, _json_patch(patch), type="json", timeout=timeout))
             except (ConflictError, InvalidError, NotFoundError) as error:
-                # The API server returns status 422 both if a "test" operation fails and if the patched Lease is
-                # invalid. Only the error for an invalid Lease lists causes, and that error is not a conflict.
+                # The API server returns status 422 both if a "test" operation of the JSON patch fails and if the
+                # patched Lease is invalid. Only the first case is a conflict. The second case can be recognized because
+                # its error lists causes.
                 if isinstance(error, InvalidError) and error.causes:
                     raise
                 raise LockConflict(f"{self} was changed or deleted in the meantime") from error
@@ -383,7 +385,10 @@ _NAME_PART = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?")  # one dot-separated p
 
 
 def check_lease_key(key: ObjectKey, argument: str) -> None:
-    """Raise ValueError unless `key` is valid for a Lease. With an invalid key, a candidate would retry forever."""
+    """Raise ValueError unless `key` is a valid namespace and name for a Lease.
+
+    Without this check, a candidate with an invalid key would retry forever.
+    """
     if not key.namespace:
         raise ScopeError(f"{argument}: expected a namespace and a name, such as default/my-lease, got {str(key)!r}")
     check_namespace(key.namespace, f"namespace of {argument}")

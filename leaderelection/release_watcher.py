@@ -1,7 +1,8 @@
-"""`ReleaseWatcher`: tells a candidate when the leader releases the lock, so that it need not wait for its next attempt.
+"""`ReleaseWatcher`: tells a candidate at once when the leader releases the lock.
 
-The watcher makes no decisions. When it reports a release, the candidate makes an ordinary attempt, which reads the lock
-again. If the lock cannot be watched, the candidate notices the release at its next regular attempt.
+The watcher makes no decisions. When it reports a release, the candidate immediately schedules an ordinary attempt to
+acquire the lock, which starts by reading the lock again. If the lock cannot be watched, the candidate notices the
+release at its next regular attempt.
 """
 
 from __future__ import annotations
@@ -76,4 +77,5 @@ class ReleaseWatcher:
             else:
                 _log.debug("%s: the watch failed: %s", self._name, describe(error))
             if isinstance(error, LockError):
-                self._closed.wait(error.retry_after)  # `follow` opens no new watch while this thread is alive
+                # Honour Retry-After by keeping this thread alive, because `follow` starts no new watch until it ends.
+                self._closed.wait(error.retry_after)

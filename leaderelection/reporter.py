@@ -17,7 +17,7 @@ _log = logging.getLogger(__name__)
 class Reporter:
     """Calls the callbacks and the metrics of one elector.
 
-    If a callback or a metric raises an exception, the exception is only logged, because it must not end a term.
+    If a callback or a metric raises an exception, the exception is only logged, so that the leader keeps leading.
     """
 
     def __init__(
@@ -41,7 +41,7 @@ class Reporter:
             return
         try:
             not_coroutine(callback(), "the callback")
-        except Exception:  # noqa: BLE001 - a callback's error must not end a term
+        except Exception:  # noqa: BLE001 - the leader must keep leading even if a callback fails
             _log.exception("%s: a callback raised an exception", self._name)
 
     def measure(self, report: Callable[[ElectorMetrics], None]) -> None:
@@ -78,5 +78,5 @@ class Reporter:
 
 
 def describe(error: Exception) -> str:
-    """Return the error's message, prefixed with its type. A `LockError` needs no prefix to be understood."""
+    """Return the error's message, prefixed with the name of its type unless the error is a `LockError`."""
     return str(error) if isinstance(error, LockError) else f"{type(error).__name__}: {error}"

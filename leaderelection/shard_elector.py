@@ -1,13 +1,14 @@
-"""`ShardElector`: lets all replicas work, each on the keys in its buckets.
+"""`ShardElector`: divides the object keys into buckets, and lets each replica work on the keys in its own buckets.
 
 A `ShardElector` is a `LeaderElector` that follows the rules in `leaderelection.shards`, which also defines the words
-used here. A term is the period during which this replica is a member of the table in the lock.
+used here. The lock stores a table of the replicas (the *members*) and their buckets. Here, a *term* is the period
+during which this replica is a member.
 
 Because several replicas write the same lock, this class adds three things to `LeaderElector`:
 
 - It watches the lock during the term.
 - After a renewal, it sends a claim (a write that takes free buckets or removes expired members) if one is needed.
-- It writes before the retry period has passed if a write met a conflict, or if buckets can move to another replica.
+- It writes early, without waiting for the retry period, after a conflict or when buckets can move to another replica.
 """
 
 from __future__ import annotations
@@ -29,12 +30,12 @@ from leaderelection.release_watcher import ReleaseWatcher
 from leaderelection.shards import BUCKETS, LEADER, Ability, ShardCore
 
 _log = logging.getLogger(__name__)
-_SPREAD = 0.2  # seconds over which members spread their early writes
+_SPREAD = 0.2  # a replica delays an early write by a random time of up to this many seconds
 
 
 @dataclass(frozen=True, slots=True)
 class Assignment:
-    """A change in the set of buckets that this replica works on."""
+    """A change in the set of buckets (groups of object keys, see `bucket_of`) that this replica works on."""
 
     gained: frozenset[int]
     """The buckets that this replica has gained. Bring your caches up to date before you work on these buckets."""
@@ -42,10 +43,10 @@ class Assignment:
     """The buckets that this replica must give up.
 
     Start no more work on these buckets, and call `ShardElector.drained` when the work in progress has ended. A request
-    to drain a bucket is never withdrawn, but the replica may gain the bucket again after it was drained.
+    to drain a bucket is never withdrawn, but the replica might gain the bucket again after it was drained.
     """
     leads: bool
-    """True if this replica is also the leader. A replica that has become the leader remains so until its term ends."""
+    """True if this replica is also the leader. The leader keeps that role until it leaves or loses its lease."""
 
 
 class ShardElector(LeaderElector):
@@ -56,9 +57,9 @@ class ShardElector(LeaderElector):
     `guard` before each request. If the replica does not renew before the deadline, it loses the lease, as in leader
     election. The replica keeps its buckets until the worker has returned, and then hands all of them over.
 
-    One member is also the leader, for work that must run on only one replica. `is_leader`, `leader` and the fencing
-    token refer to that role. A plain `LeaderElector` on the same lock waits until all members are gone. Likewise,
-    sharded replicas wait while a plain `LeaderElector` holds the lock.
+    One replica is also the leader, for work that must run on only one replica. `is_leader`, `leader` and the fencing
+    token refer to that role. A `LeaderElector` that uses the same lock without sharding waits until all sharded
+    replicas are gone. Likewise, sharded replicas wait while such a `LeaderElector` holds the lock.
 
     :param lock: stores the table of the members and their buckets; for example a `LeaseLock`
     :param identity: the name of this process, which must be different each time the process starts
@@ -92,20 +93,20 @@ class ShardElector(LeaderElector):
 
     @property
     def buckets(self) -> frozenset[int]:
-        """The buckets that this replica holds, including the buckets that it is draining."""
+        """The buckets that this replica holds, including those that it must give up but has not yet `drained`."""
         with self._changed:
             return self._core.held - {LEADER}
 
     @property
     def members(self) -> dict[str, int]:
-        """The number of buckets of each replica, as last seen."""
+        """The number of buckets that each replica holds, keyed by identity, as last seen in the lock."""
         with self._changed:
             members = [each for each in self._core.table.values() if each.identity and each.lease_duration]
         return {member.identity: len(member.buckets - {LEADER}) for member in members}
 
     @property
     def highest_ability(self) -> Ability:
-        """The highest ability of any member, as last seen."""
+        """The highest `Ability` that any replica has announced with `offer`, as last seen in the lock."""
         with self._changed:
             return max((member.ability for member in self._core.table.values()), default=Ability.NONE)
 
@@ -113,8 +114,8 @@ class ShardElector(LeaderElector):
     def drained(self, buckets: Iterable[int]) -> None:
         """Confirm that all work on `buckets` has ended, so that other replicas can take them. Does not block.
 
-        :param buckets: some or all of the buckets in `Assignment.drain`. Other buckets are ignored, except that a
-            replica that has offered `Ability.NONE` can give up any bucket that it holds
+        :param buckets: some or all of the buckets in `Assignment.drain`. Other buckets are ignored. However, after
+            ``offer(Ability.NONE)``, you can pass any bucket that the replica holds
         """
         with self._changed:
             if self._core.drained(buckets):
@@ -125,12 +126,12 @@ class ShardElector(LeaderElector):
     def offer(self, ability: Ability) -> None:
         """Announce how much of its work this replica can do, which determines its share of the buckets. Does not block.
 
-        A replica starts with `Ability.FULL`. If the replica loses its share, `on_assigned` is called with the buckets
-        to drain.
+        A replica starts with `Ability.FULL`. If the new ability means that the replica must give up its buckets,
+        `on_assigned` is called with the buckets to drain.
 
         :param ability: the new ability. Use `Ability.NONE` when the replica begins to stop, so that each bucket can
             move to another replica as soon as the work on that bucket has ended. A replica that is the leader remains
-            the leader until its term ends
+            the leader until it leaves the group or loses its lease
         """
         with self._changed:
             if ability is not self._core.ability:
@@ -145,22 +146,26 @@ class ShardElector(LeaderElector):
 
     def _attempt(self) -> float:
         retry_after = super()._attempt()
-        if not (self._last_error or self._conflicts):  # send no claim after an error or a conflict
+        if not (self._last_error or self._conflicts):  # do not try to take buckets after an error or a conflict
             retry_after = self._claim()
         if self._last_error:
             return retry_after
         if self._attempting:
             self._watch_table()
         with self._changed:
-            # If the watch reported a change during the attempt, `_on_lock_change` evaluated it against the buckets that
-            # this replica held before. Evaluate the change again with the current buckets.
+            # If the watch reported a change of the lock during this attempt, `_on_lock_change` decided whether to write
+            # based on the buckets that this replica held at that time. The attempt might have changed those buckets, so
+            # decide again.
             if self._watched is not None and self._core.should_write(self._watched):
                 self._write_soon()
             self._watched = None
         return retry_after
 
     def _claim(self) -> float:
-        """Send a claim if one is needed. Returns the seconds that the server asked us to wait, usually 0."""
+        """Send a claim (a write that takes free buckets or removes expired replicas) if one is needed.
+
+        Returns the seconds that the server asked us to wait, usually 0.
+        """
         with self._core_locked():
             write = self._core.claim(self._clock.now(), wall_time())
         try:
@@ -181,7 +186,8 @@ class ShardElector(LeaderElector):
         return stored
 
     def _record_to_release(self) -> Record | None:
-        # The release has only our own entry as a precondition, so the last observed record need not be current.
+        # A replica leaves with a patch that requires only its own table entry to be unchanged. So the patch can be
+        # built from the last observed record, even if other replicas have written the lock since.
         return self._core.observed
 
     def _describe_failures(self) -> str:

@@ -1,44 +1,48 @@
 """The rules of sharding as a pure state machine: which replica holds which buckets of keys.
 
-Each key belongs to one of `BUCKETS` *buckets*. The replicas that share the buckets are called *members*. The lock
-stores a *table*, which is valid only while the lock's holder is `SHARDED`. In the table, each member has an *entry*
-that lists its buckets, and the *roster* lists the names of all entries. A *plain elector* is a `LeaderElector` that
-uses the same lock without sharding.
+Each object key belongs to one of `BUCKETS` *buckets*. The replicas that share the buckets are called *members*. The
+lock stores a *table*, which is valid only while the lock's holder is `SHARDED`. In the table, each member has an
+*entry* that lists its buckets. One additional entry, the *roster*, lists the names of all members' entries. A *plain
+elector* is a `LeaderElector` that uses the same lock without sharding.
 
-`ShardCore` is called in the same way as `ElectorCore`. Its term is the period during which this process is a member.
-Its writes are normally conditional patches. A write *tests* a value if it succeeds only while that value is unchanged.
-There are two kinds of writes:
+`ShardCore` is called in the same way as `ElectorCore`, but its *term* is the period during which this process is a
+member. Its writes are normally conditional patches. A write *tests* a value if the write succeeds only while that value
+is unchanged. There are two kinds of writes:
 
-- A *renewal* rewrites the member's own entry, and tests only that entry and the holder. So a member can renew without
-  having to win a race against other members. A renewal may list fewer buckets than before, but never more.
-- A *claim* joins the table, takes free buckets, or removes expired entries. A claim also tests the roster, and sets the
-  roster to a value that it has never had before. So if several claims are based on the same roster, only one succeeds.
+- A *renewal* rewrites the member's own entry, and tests only that entry and the lock's holder. So renewals of different
+  members do not conflict with each other. A renewal can remove buckets from the entry, but never adds any.
+- A *claim* adds the member to the table, takes free buckets, or removes expired entries. A claim also tests the roster,
+  and sets the roster to a value that it has never had before. So if several members read the same roster and then send
+  claims, only one claim succeeds.
 
 As long as `Config.margin` is not negative, no two replicas hold a bucket at the same time, for these reasons:
 
 - A member holds a bucket only after a write that lists the bucket was acknowledged. The member then lists the bucket in
   every write until the work on the bucket has ended. A member holds no buckets after its deadline, which counts from
   when its last acknowledged write was *sent*.
-- A claim takes only buckets that no remaining entry lists. Only another claim could have taken such a bucket since the
-  table was read. In that case the roster has changed, so the later claim fails.
+- A claim takes only buckets that are not listed in any entry that stays in the table. After the table was read, only
+  another claim could have taken such a bucket. That other claim would have changed the roster, so the later claim
+  fails.
 - Each write tests the member's own entry, or the roster if the member has no entry yet. So a write that arrives late
   cannot undo a newer write.
-- A process removes another member's entry only if that member has left, or if the process has seen the entry unchanged
-  for the entry's lease duration, measured on the process's own clock. The removal tests the entry, so it fails if the
-  member has renewed in the meantime.
+- A process removes another member's entry in only two cases: the member has left, or the process has seen the entry
+  unchanged for the entry's lease duration. The process measures that time on its own clock. The removal tests the
+  entry, so it fails if the member has renewed in the meantime.
 - Every write changes the lock's renew time, and the lock's lease duration is the longest lease duration in the table.
   So to a plain elector, the lock appears to have a live leader until every member has left or expired. A member stops
   if it sees a holder other than `SHARDED`.
-- A replica starts a new, empty table only in situations in which a plain elector could acquire the lock.
-- If an entry is unreadable, or the roster names an entry that is missing, the member behind that entry might hold any
-  bucket. Such an entry is treated as listing all buckets, and expires after the lock's lease duration. Until then, the
-  other members keep their buckets, but cannot take additional ones.
-- If the lock was deleted, the roster is unreadable, or the table lacks this member's last write, then any replica might
-  be missing from the table. The next claim therefore adds a name without an entry to the roster. As in the previous
-  case, no bucket can be taken until that name expires.
+- A replica starts a new, empty table only in situations in which an elector without sharding could acquire the lock.
+- If an entry is unreadable, or the roster names an entry that is missing, the member that wrote the entry might hold
+  any bucket. Such an entry is treated as listing all buckets, and expires after the lock's lease duration. Until then,
+  the other members keep their buckets, but cannot take additional ones.
+- A replica that still holds buckets might be missing from the table if the lock was deleted, if the roster is
+  unreadable, or if the table lacks this member's last write. In these cases, the next claim adds a placeholder name to
+  the roster, without an entry. The missing entry is treated as listing all buckets, so no bucket can be taken until
+  the placeholder expires.
 
 If the lock is restored from a backup, a process that has not written since the backup cannot tell that the table is
-outdated. So, as with leader election, the API servers must stay down for one lease duration during a restore.
+outdated, and might take buckets that another member still holds. So, as with leader election, the API servers must stay
+down for one lease duration during a restore.
 """
 
 from __future__ import annotations
@@ -60,11 +64,14 @@ from leaderelection.core import ElectorCore, Patch, Record, Term, Write, token_o
 BUCKETS = 128
 """The number of buckets. If there are more replicas than buckets, the additional replicas get no bucket."""
 LEADER = BUCKETS
-"""An extra bucket without keys, whose holder is the leader. It is not part of any share, and is never drained."""
+"""An extra bucket without keys. The replica that holds it is the leader.
+
+This bucket is not counted when the buckets are divided among the replicas, and its holder is never asked to give it up.
+"""
 SHARDED = "pysedna.io/sharded"
 """The holder identity that a lock has while it stores a table of sharded replicas."""
 
-ROSTER = "roster"
+ROSTER = "roster"  # the name of the table entry that lists the names of all members' entries
 
 _ALL = frozenset(range(LEADER + 1))
 
@@ -82,19 +89,19 @@ def bucket_of(key: KeyLike) -> int:
 class Ability(enum.IntEnum):
     """How much of its work a replica can do.
 
-    Only the members with the highest ability get buckets, and only they can become the leader.
+    Only the replicas that announce the highest ability in the group get buckets, and only they can become the leader.
     """
 
     NONE = 0
     """The replica is stopping, or cannot work at all. It gets no bucket."""
     PARTIAL = 1
-    """The replica can do a part of its work. It gets buckets only while no member can do all of the work."""
+    """The replica can do a part of its work. It gets buckets only while no replica has the ability `FULL`."""
     FULL = 2
     """The replica can do all of its work."""
 
 
 class Member(msgspec.Struct, frozen=True, rename="camel"):
-    """A member's entry in the table.
+    """The entry of one replica (a member) in the table that the lock stores.
 
     `renew_time` only identifies the write, and is never compared with a clock. A `lease_duration` of 0 means that the
     member has left.
@@ -109,7 +116,7 @@ class Member(msgspec.Struct, frozen=True, rename="camel"):
 
 class _Roster(msgspec.Struct, frozen=True):
     members: frozenset[str]
-    claim: str  # identifies the claim that wrote this roster, so that the roster never has the same value twice
+    claim: str  # identifies the write that stored this list of members, so that the stored value never repeats
 
 
 Table = dict[str, Member]
@@ -118,7 +125,8 @@ Table = dict[str, Member]
 class ShardCore(ElectorCore):
     """The state of one replica. Not thread-safe.
 
-    After each acknowledged write, call `claim` to find out whether a claim should be sent as well.
+    After each acknowledged write, call `claim` to find out whether a second write is needed, such as one that takes
+    free buckets.
     """
 
     def __init__(self, identity: str, config: Config) -> None:
@@ -126,16 +134,16 @@ class ShardCore(ElectorCore):
         self.held: frozenset[int] = frozenset()
         """The buckets that this process may work on until the deadline of its term."""
         self.draining: frozenset[int] = frozenset()
-        """The held buckets that this process will give up as soon as they are passed to `drained`."""
+        """The subset of `held` that this process must give up. A bucket is given up when it is passed to `drained`."""
         self.ability = Ability.FULL
         """The ability that the next write announces to the other members."""
         self.table: Table = {}
         """The members as last seen, by the names of their entries."""
         self.name = ""
-        """The name of this member's entry. It differs between two processes with the same identity."""
+        """The name of this replica's entry in the table. Two processes with the same identity get different names."""
         # When each entry was first seen with its current text, keyed by (uid of the lock, entry name, entry text).
         self._seen_at: dict[tuple[str, str, str | None], float] = {}
-        self._taking: frozenset[int] = frozenset()  # the free buckets that the pending write claims
+        self._taking: frozenset[int] = frozenset()  # the free buckets that the write in flight tries to take
         self._must_read = False
 
     def leads(self, now: float) -> bool:
@@ -144,15 +152,18 @@ class ShardCore(ElectorCore):
 
     @property
     def holder(self) -> str:
-        """The identity of the leader as last seen, or "" if there is none. The leader may be a plain elector."""
+        """The identity of the leader as last seen, or "" if there is none.
+
+        The leader can also be a `LeaderElector` that uses the same lock without sharding.
+        """
         if super().holder != SHARDED:
             return super().holder
         return next((each.identity for each in self.table.values() if each.identity and LEADER in each.buckets), "")
 
     def drained(self, buckets: Iterable[int]) -> bool:
-        """Give up the given buckets if they are draining, and return whether any bucket was given up.
+        """Give up those of the given buckets that are in `draining`, and return whether any bucket was given up.
 
-        With `Ability.NONE`, every held bucket except `LEADER` counts as draining.
+        If this replica's ability is `Ability.NONE`, any held bucket except `LEADER` can be given up.
         """
         done = (self.held - {LEADER} if self.ability is Ability.NONE else self.draining).intersection(buckets)
         self.held -= done
@@ -160,7 +171,7 @@ class ShardCore(ElectorCore):
         return bool(done)
 
     def should_write(self, record: Record) -> bool:
-        """Return whether `record` gives this replica a reason to write: to join, take buckets or drain buckets."""
+        """Return whether `record` shows that this replica should join the table, take buckets or give up buckets."""
         if self.term is None:
             return record.holder in ("", SHARDED)
         table = {name: member for name, member in self._read(record).items() if member.lease_duration}
@@ -187,11 +198,12 @@ class ShardCore(ElectorCore):
         return self.begin(now, wall) or self._claim_on(record, now, wall)
 
     def claim(self, now: float, wall: int) -> Write | None:
-        """Return a claim that takes free buckets, removes expired entries or repairs the roster, if one is needed.
+        """Return a claim, or None if no claim is needed.
 
-        A claim that meets a conflict does not extend the term, so a renewal must still succeed before the deadline.
-        If the time left is too short for both requests, the members avoid conflicts by taking turns: only the member
-        that `_is_next` selects sends a claim.
+        A claim is a write that takes free buckets, removes expired entries or repairs the list of members (the roster).
+        If a claim is rejected with a conflict, it does not renew this member's lease, so a separate renewal must still
+        succeed before the deadline. If the time left is too short for both requests, the members avoid conflicts by
+        taking turns: only the member that `_is_next` selects sends a claim.
         """
         self.expire(now)
         if self.term is None or self.observed is None or self._gone or self._must_read:
@@ -206,8 +218,9 @@ class ShardCore(ElectorCore):
     def on_write(self, write: Write, now: float) -> None:
         """See `ElectorCore.on_write`."""
         super().on_write(write, now)
-        # If the response to a claim is lost, we do not know what our entry contains. A renewal that tests the old entry
-        # might then fail and waste a request, so the next attempt reads the lock first.
+        # A claim (a write that also changes the list of members) can add buckets to our entry. If its response is lost,
+        # we do not know what our entry contains. A renewal that is conditional on the old entry might then fail and
+        # waste a request, so the next attempt reads the lock first.
         self._must_read = write.patch is None or ROSTER in write.patch.entries
 
     def on_conflict(self) -> None:
@@ -215,7 +228,7 @@ class ShardCore(ElectorCore):
         self._must_read = False
 
     def on_write_response(self, record: Record, now: float) -> None:
-        """Process the response to the last write by starting or extending the term and taking the claimed buckets."""
+        """Process the response to the last write: start or extend the membership, and hold any newly taken buckets."""
         self.expire(now)
         self._observe(record, now)
         self._stop_for_rival()
@@ -225,12 +238,12 @@ class ShardCore(ElectorCore):
             return
         if self.term is None:
             if not write.acquires:
-                return  # the term has ended while a renewal was under way
+                return  # this replica's membership ended while the renewal was in flight
             self.term, self.loss = Term(record.transitions, deadline, token_of(record), record), ""
         if LEADER in self._taking or record.version.uid != self.term.token.lease_uid:
             self.term.token = token_of(record)
         self.term.deadline, self._last_confirmed = deadline, stamp
-        if self.ability is not Ability.NONE:  # with Ability.NONE, the next renewal gives the claimed buckets back
+        if self.ability is not Ability.NONE:  # with Ability.NONE, the next renewal frees the newly taken buckets again
             self.held |= self._taking
         self.draining |= self._surplus(self._survivors(now))
 
@@ -264,9 +277,10 @@ class ShardCore(ElectorCore):
         return self._write_of(Patch(SHARDED, tested, entries, {"renew_time": entry.renew_time}))
 
     def _claim_on(self, record: Record | None, now: float, wall: int) -> Write:
-        """Return a claim based on `record`, which was just observed.
+        """Return a claim (a write that joins the table, takes free buckets or removes expired entries).
 
-        The lock must be missing (`record` is None), be free to acquire, or have the holder `SHARDED`.
+        :param record: the record that was just observed, or None if the lock is missing. An existing lock must either
+            be free to acquire, or have the holder `SHARDED`
         """
         entry = self._entry(wall, self.held)
         table = self._survivors(now) | {self.name: entry}
@@ -291,7 +305,8 @@ class ShardCore(ElectorCore):
         patch = Patch(SHARDED, {name: stored[name] for name in entries if name in stored}, entries, fields)
         if record is not None and record.holder == SHARDED and ROSTER in stored:
             return self._write_of(patch, acquires=self.term is None)
-        # There is no roster that a patch could test, so write the whole record, conditional on the version just read.
+        # A patch detects competing writes by requiring that the stored list of members (the roster) is unchanged. The
+        # lock has no such list yet, so write the whole record instead, conditional on the version that was just read.
         written = patch.apply_to(replace(record or Record(), holder=SHARDED))
         assert written is not None
         return Write(written, None if record is None else record.version, acquires=self.term is None)
@@ -311,7 +326,7 @@ class ShardCore(ElectorCore):
         self._seen_at = {entry: self._seen_at.get(entry, now) for entry in seen}
 
     def _read(self, record: Record) -> Table:
-        """Return the members of a record, including those whose entry is missing or unreadable."""
+        """Return the members in the record's table, with a placeholder for each missing or unreadable entry."""
         if record.holder != SHARDED:
             return {}
         roster, unknown = _roster(record), self._unknown_member(record)
@@ -346,30 +361,33 @@ class ShardCore(ElectorCore):
         return entry is not None and entry.identity == self.identity and entry.renew_time >= self._last_confirmed
 
     def _is_listed(self) -> bool:
-        """Return whether our observed entry is up to date and lists all held buckets.
+        """Return whether this member's entry, as last observed, is up to date and lists all buckets in `held`.
 
-        Only then is it certain that a renewal adds no bucket to the entry.
+        A renewal writes `held` to the entry, but must never add a bucket. That is certain only if this returns True.
         """
         return self._is_up_to_date(self.table) and self.held <= self.table[self.name].buckets
 
     # -- shares ------------------------------------------------------------------------------------------------------
 
     def _shares(self, table: Table) -> dict[str, int]:
-        """Return how many buckets each member with the highest ability should have. The shares add up to `BUCKETS`."""
+        """Return each member's share, which is the number of buckets that the member should hold.
+
+        Only the members with the highest ability get a share. The shares add up to `BUCKETS`.
+        """
         abilities = {name: member.ability for name, member in table.items()} | {self.name: self.ability}
         highest = max(abilities.values())
         names = sorted(name for name, ability in abilities.items() if ability == highest != Ability.NONE)
         return {name: len(range(index, BUCKETS, len(names))) for index, name in enumerate(names)}
 
     def _missing(self, table: Table) -> int:
-        """Return how many more buckets this member needs to reach its share; negative if it has too many."""
+        """Return how many more buckets this member should hold. The result is negative if it holds too many."""
         return self._shares(table).get(self.name, 0) - len(self.held - self.draining - {LEADER})
 
     def _is_next(self, table: Table) -> bool:
-        """Return whether it is this member's turn to send a claim.
+        """Return whether it is this member's turn to send a claim (a write that takes buckets or removes members).
 
-        The turn goes to the first member, ordered by name, that has fewer buckets than its share. If all members have
-        their share, the turn goes to the first member that has a share.
+        The turn goes to the first member, ordered by name, that holds fewer buckets than it should. If there is no such
+        member, the turn goes to the first member whose ability qualifies it for buckets.
         """
         shares = self._shares(table)
         lacking = [
@@ -384,7 +402,8 @@ class ShardCore(ElectorCore):
         return free & {LEADER} | frozenset(sorted(free - {LEADER})[: max(self._missing(table), 0)])
 
     def _surplus(self, table: Table) -> frozenset[int]:
-        # An entry without an identity counts as listing all buckets, so no member could take the buckets we give up.
+        # A member without an identity is a placeholder for a missing or unreadable entry, and is assumed to hold all
+        # buckets. While it is in the table, no member could take the buckets that we give up, so keep them.
         if not all(member.identity for member in table.values()):
             return frozenset()
         kept = sorted(self.held - self.draining - {LEADER}, reverse=True)

@@ -1,4 +1,8 @@
-"""`Agent`: passes the pods of a node to the backends, and reacts to new containers and to OOM kills."""
+"""`Agent`: passes the pods of a node to the backends, and reacts to new containers and to OOM kills.
+
+A backend makes the kernel follow the OOM priorities of pods. In a synchronization, the agent passes the current pods to
+every backend.
+"""
 
 from __future__ import annotations
 
@@ -20,19 +24,19 @@ from workqueue import ShutDown, WorkQueue
 from workqueue.clock import Clock, MonotonicClock
 
 PODS = "pods"
-"""The key in `AgentStatus.problems` for the pod source."""
+"""The key under which `AgentStatus.problems` holds the error of the `PodSource`."""
 
 STARTS = "starts"
-"""The key in `AgentStatus.problems` for the `StartSource`, which reports new containers."""
+"""The key under which `AgentStatus.problems` holds the error of the `StartSource`, which reports new containers."""
 
 SYNC_SECONDS = 5.0
-"""The longest time between two synchronizations, as in Katalyst."""
+"""The longest time between two synchronizations of the backends with the pods. Katalyst uses the same interval."""
 
 SETTLE_SECONDS = 0.1
 """The delay before a pod change is synchronized. All changes within this time share one synchronization."""
 
 RETRY_SECONDS = 1.0
-"""The longest time between two synchronizations while a backend or a source is failing."""
+"""The longest time between two synchronizations while a backend, the `PodSource` or the `StartSource` is failing."""
 
 _STUCK_SECONDS = 60.0
 _SYNC = "sync"
@@ -102,16 +106,16 @@ class Tracker(Backend, Protocol):
 
 @dataclass(frozen=True, slots=True)
 class AgentStatus:
-    """A snapshot of an agent."""
+    """A snapshot of an agent's problems and counters."""
 
     problems: Mapping[str, str]
-    """The current error message of each backend and source, by name. The message is "" if that part works."""
+    """The current error message of each part of the agent, such as a backend, by name; "" if the part works."""
     pods: int
     invalid: int
     """The number of pods with invalid annotations."""
     kills: Mapping[KillKind, int]
     sync_age: float
-    """Seconds since the last synchronization ended, or since the agent was created if none has ended yet."""
+    """Seconds since the agent last finished synchronizing its backends, or since its creation if it never has."""
 
 
 class Agent:
@@ -179,7 +183,8 @@ class Agent:
                     backend.close()
                 except (QrmError, OSError) as error:
                     _log.error("cannot stop %s properly: %s", name, error)
-        # Stop the pod source last. Stopping it may take seconds, during which a second Ctrl-C can abort the shutdown.
+        # Stop the pod source last, because that can take seconds. If a second Ctrl-C aborts the shutdown during that
+        # time, the backends have already undone their changes.
         self._pods.stop()
 
     def status(self) -> AgentStatus:
@@ -193,7 +198,7 @@ class Agent:
         )
 
     def check(self, name: str) -> None:
-        """Raise QrmError if the backend or source with this name, such as "pods", is failing."""
+        """Raise QrmError if a part of the agent is failing. `name` is a key of `AgentStatus.problems`."""
         if problem := self._problems[name]:
             raise QrmError(problem)
 
@@ -252,7 +257,8 @@ class Agent:
     def _deleted_but_running(self, listed: Collection[Pod]) -> list[Pod]:
         """Return the pods that were force-deleted but still have processes, so that they keep their priority.
 
-        Mirror pods are left out, because a deleted mirror pod is recreated with a new UID and the same containers.
+        Mirror pods are left out. The kubelet recreates a deleted mirror pod with a new UID, and the containers then
+        belong to the new pod.
         """
         uids = {container.uid for container in self._tracker.containers} - {pod.uid for pod in listed}
         return [
@@ -263,10 +269,10 @@ class Agent:
 
     @contextmanager
     def _record_failure(self, name: str) -> Iterator[None]:
-        """Catch any exception in the `with` block, and record it as the problem of the backend or source `name`.
+        """Catch any exception in the `with` block, and record it as the problem of `name`, a backend or a source.
 
-        The other backends and sources therefore keep working. A problem is logged only when it appears, changes or
-        ends, not on every failure.
+        Because the exception is caught, the other parts of the agent keep working. A problem is logged only when it
+        appears, changes or ends, not on every failure.
         """
         problem, bug = "", None
         try:
@@ -309,9 +315,9 @@ class Agent:
             # Notify the tracker before reporting anything, because the next kill may follow within milliseconds.
             self._tracker.on_kills([kill.pid for kill in kills if source.local_ids])
         finally:
-            # The tracker has made only the urgent changes, so schedule a full sync. The sync is delayed to let the
-            # victim exit first: a sync needs memory, and would otherwise cause the next kill itself. If no container
-            # has ended, the delay is longer, so that a series of such kills does not cause one sync per kill.
+            # `on_kills` has made only the urgent changes, so schedule a full sync. Delay the sync until the killed
+            # process has exited, because a sync needs memory and could otherwise cause the next kill. If the kill did
+            # not end a container, wait longer, so that a series of such kills does not cause one sync per kill.
             ended = len(self._tracker.containers) < len(containers)
             self._queue.add_after(_SYNC, SETTLE_SECONDS if ended else RETRY_SECONDS)
             if not source.local_ids:

@@ -1,7 +1,8 @@
 """`Ceilings`: the highest priority that the pods of each namespace may have.
 
-Anyone who can create a pod can write its annotations and give it a system priority class. So the ceilings come from the
-options of the agent and the webhook, which only an administrator can change. `qrm.qos.priority_of` applies them.
+Anyone who can create a pod can write its annotations and give it a system priority class, so a pod's own fields cannot
+be trusted. The ceilings come from the options of the agent and the webhook instead, which only an administrator can
+change. `qrm.qos.priority_of` applies the ceilings.
 """
 
 from __future__ import annotations
@@ -17,8 +18,8 @@ from qrm.qos import LAST, QoSLevel
 MIRROR_KEY = "kubernetes.io/config.mirror"
 """The annotation that identifies the mirror pod of a static pod.
 
-A tenant gains nothing by forging it: the annotation cannot be added to an existing pod, and a kubelet never starts a
-pod from the API server that has it.
+A tenant gains nothing by forging this annotation. It cannot be added to an existing pod, and if a pod is created with
+the annotation through the API server, no kubelet starts that pod.
 """
 
 _OTHERS = "*"
@@ -31,12 +32,12 @@ class Ceilings:
     """The highest priority in each namespace.
 
     The default is 300 in `kube-system` and 0 in all other namespaces. A pod without annotations has the priority 0, so
-    no tenant can outrank such a pod until an administrator raises the tenant's ceiling.
+    a tenant's pods cannot get a higher priority than that until an administrator raises the namespace's ceiling.
     """
 
     namespaces: Mapping[str, int] = field(default_factory=lambda: {"kube-system": LAST})
     others: int = 0
-    """The ceiling of the namespaces that are not in `namespaces`."""
+    """The highest priority in the namespaces that are not in `namespaces`."""
 
     @classmethod
     def parse(cls, entries: Iterable[str]) -> Self:
@@ -61,7 +62,7 @@ class Ceilings:
     def for_pod(self, namespace: str, annotations: Mapping[str, str]) -> int:
         """Return the highest priority that a pod may have.
 
-        Static pods may have any priority, because they are defined in files on the node.
+        Static pods may have any priority, because only someone with access to the node's files can define them.
 
         :param namespace: the pod's namespace
         :param annotations: the pod's `metadata.annotations`

@@ -26,9 +26,9 @@ _POD = re.compile(r"(?:[a-z-]+-)?pod(?P<uid>[0-9a-f]{8}(?:[-_]?[0-9a-f]{4}){3}[-
 _NO_PROCESSES = (errno.ENOENT, errno.ENODEV, errno.EOPNOTSUPP, errno.ENAMETOOLONG)
 """The errors after which a cgroup is treated as having no processes.
 
-They occur if the cgroup has just been removed, or if it is a threaded cgroup, whose processes are listed by its parent.
-They also occur if a container has nested its cgroups so deeply that the path is too long. Such a container must not
-keep us from finding the other containers.
+These errors occur if the cgroup has just been removed, or if it is a threaded cgroup, whose processes are listed by its
+parent. They also occur if a container has nested its cgroups so deeply that the path is too long. Such a container must
+not keep us from finding the other containers.
 """
 
 
@@ -148,7 +148,7 @@ def children(cgroup: str) -> list[str]:
 
 
 class CgroupFinder:
-    """Finds the cgroups of containers, and walks through all cgroups only if there are new containers or pods.
+    """Finds the cgroups of containers. It caches the paths, and scans the hierarchy only for new containers or pods.
 
     :param root: the mount point of the cgroup hierarchy; also available as the attribute `root`
     """
@@ -178,9 +178,11 @@ class CgroupFinder:
         Call `find` first. The cgroups of CRI-O's container monitor (conmon) are left out.
         """
         if pod.starting and pod.uid not in self._pods and not self._walked:
-            self._walk()  # while a postStart hook runs, the pod's status lists no running container
+            # The pod might have processes although its status lists no running container, as during a postStart hook.
+            self._walk()
         listed = {self._found[container] for container in pod.containers.values() if container in self._found}
-        # The cgroup of a static pod is not named after the mirror pod's UID, so fall back to a container's parent.
+        # The cgroup of a static pod is not named after the mirror pod's UID. If no cgroup has the pod's UID, use the
+        # parent cgroup of one of the pod's containers.
         parents = (parent for path in listed if pod_uid(parent := os.path.dirname(path)))
         own = self._pods.get(pod.uid) or next(parents, None)
         if own is None:

@@ -72,6 +72,6 @@ class HandlerRegistry:
 
     @property
     def failures(self) -> Mapping[tuple[Phase, str], int]:
-        """How many calls of each handler failed, by phase and key."""
+        """How many calls of each handler failed, by the phase and key with which the handler was registered."""
         with self._lock:
             return dict(self._failures)

@@ -53,7 +53,10 @@ class NodeConfig:
     state_dir: Path = Path("/var/lib/katalyst/qrm_advisor")
     """Where the memory plugin keeps its state."""
     ceilings: Ceilings = DEFAULT_CEILINGS
-    """The ceilings that the memory plugin applies. The plugin learns about new pods before the pod source does."""
+    """The highest priority in each namespace, for the memory plugin.
+
+    The plugin needs its own copy, because it receives requests for a new pod before the `PodSource` lists that pod.
+    """
 
 
 def cgroup_hierarchies() -> Hierarchies:
@@ -149,7 +152,7 @@ class Node:
 
 
 class _PluginState:
-    """A `Backend` that frees the memory of pods that were deleted without the resource manager's knowledge."""
+    """A `Backend` that frees the memory plugin's allocations for deleted pods that the resource manager missed."""
 
     def __init__(self, plugin: MemoryPlugin) -> None:
         self.sync = plugin.sync

@@ -18,7 +18,8 @@ from qrm.trimmed_pods import TrimmedPods
 _PAGE_SIZE = 20
 """The number of pods per list request.
 
-A page of untrimmed pods must fit into the agent's memory, even if each pod is as large as the API server allows.
+The number is small because a page holds complete pod objects until their unused fields are removed. The page must fit
+into the agent's memory, even if each pod is as large as the API server allows.
 """
 
 
@@ -105,7 +106,7 @@ class FilePods:
         self._ceilings = ceilings
 
     def start(self, changed: Callable[[], object]) -> None:
-        """See `PodSource.start`. Later changes are noticed at the next regular synchronization."""
+        """See `PodSource.start`. Later changes to the file are noticed only at the agent's next periodic sync."""
         changed()
 
     def pods(self) -> list[Pod]:

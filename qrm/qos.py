@@ -25,10 +25,10 @@ MAX_ENHANCEMENT_LENGTH = 2048
 """The maximum length of `memory_enhancement`. Kubernetes allows 256 KiB, which nodes would take too long to parse."""
 
 LAST = 300
-"""The priority of pods that are killed only when no other pod is left. Allowed for every level."""
+"""The priority of pods that are killed only when no other pod is left. Allowed for every QoS level."""
 
 IGNORED = -300
-"""The priority of pods that are left to the kernel's own rules. Allowed for every level."""
+"""The priority with which a pod opts out, so that the kernel's own rules apply. Allowed for every QoS level."""
 
 
 class QoSLevel(enum.Enum):
@@ -104,7 +104,7 @@ class OomPriority(int):
         """Return the priority that the annotations ask for, or None if they do not ask for one.
 
         :param annotations: the pod's `metadata.annotations`
-        :raises InvalidOomPriority: the value is not an integer, or not in the band of the pod's QoS level
+        :raises InvalidOomPriority: the value is not an integer, or is outside the range that the pod's QoS level allows
         """
         level = qos_level(annotations)
         lowest, highest = level.band[0], level.band[-1]
@@ -125,9 +125,9 @@ class OomPriority(int):
 
     @classmethod
     def effective(cls, level: QoSLevel, parsed: int | None) -> Self:
-        """Return `parsed`, or the lowest priority in the band of `level` if `parsed` is None.
+        """Return `parsed`, or the lowest priority that the QoS level allows if `parsed` is None.
 
-        :param level: the pod's QoS level, which determines the band
+        :param level: the pod's QoS level, which determines the range of allowed priorities
         :param parsed: the result of `parse`
         """
         return cls(level.band[0] if parsed is None else parsed)
@@ -140,12 +140,13 @@ def priority_of(
 
     The description says why the pod does not get the priority that it asks for, and is "" if there is no problem.
 
-    An integer outside the band is replaced by the nearest priority in the band. Any other invalid value is treated as
-    unset. A critical pod without a valid priority gets `LAST`. A node-critical pod gets `IGNORED` instead, because the
-    kubelet already protects it.
+    An integer outside the range that the pod's QoS level allows is replaced by the nearest priority in that range. Any
+    other invalid value is treated as unset. A critical pod without a valid priority gets `LAST`. A node-critical pod
+    gets `IGNORED` instead, because the kubelet already protects it.
 
-    No pod gets a priority above its ceiling. `IGNORED` requires the ceiling 300. Otherwise, a Guaranteed pod could ask
-    for `IGNORED` to keep the kubelet's protection, and would outlive more important pods.
+    No pod gets a priority above `ceiling`. A pod may opt out with `IGNORED` only if `ceiling` is 300. Otherwise, a
+    Guaranteed pod could opt out to keep the low `oom_score_adj` that the kubelet gave it, and would outlive more
+    important pods.
 
     :param annotations: the pod's `metadata.annotations`
     :param ceiling: the highest priority that the pod may have; see `Ceilings`

@@ -1,8 +1,9 @@
 """Keep this process responsive on a node that has run out of memory.
 
 Before the kernel kills a process, it drops every page that it can read from disk again, including the agent's code.
-After the kill, the process that needs the memory keeps allocating. The agent must raise the `oom_score_adj` of the next
-victims before that process has used up the freed memory. So the agent cannot afford to wait for the disk or for a CPU.
+After the kill, the process that needs the memory keeps allocating. Before that process has used up the freed memory,
+the agent must raise the `oom_score_adj` of the containers that should be killed next. So the agent cannot afford to
+wait for the disk or for a CPU.
 """
 
 from __future__ import annotations
@@ -73,7 +74,7 @@ class RealtimeBudget:
         self._thread = threading.Thread(target=self._run, name="qrm-budget", daemon=True)
 
     def start(self) -> None:
-        """Start to measure. Does nothing unless the calling thread has the priority that `enter_realtime` gives."""
+        """Start measuring the processor use, but only if `enter_realtime` has raised the calling thread's priority."""
         if _policy(0) == _SCHED_RR:
             self._thread.start()
 
@@ -102,10 +103,11 @@ class RealtimeBudget:
 
 
 def _processor_seconds() -> dict[int, float]:
-    """Return the processor time of each thread that the budget covers, except the calling thread, by thread ID.
+    """Return {thread ID: processor time} for the threads that `RealtimeBudget` limits, except the calling thread.
 
-    The budget covers threads with SCHED_RR or SCHED_BATCH. SCHED_BATCH is not a real-time policy. The budget uses it
-    for suspended threads, to distinguish them from threads that never had a real-time priority.
+    These are the threads with the policy SCHED_RR or SCHED_BATCH. `RealtimeBudget` switches threads to SCHED_BATCH
+    while their real-time priority is suspended. That policy distinguishes them from threads that never had a real-time
+    priority.
     """
     found = {}
     for thread in map(int, os.listdir("/proc/self/task")):
@@ -130,7 +132,7 @@ def _set_policy(thread: int, policy: int) -> None:
 def _lock_memory() -> None:
     try:
         resource.setrlimit(resource.RLIMIT_MEMLOCK, (resource.RLIM_INFINITY, resource.RLIM_INFINITY))
-    except ValueError:  # the limit remains, so locking future pages could make allocations fail
+    except ValueError:  # the limit on locked memory still applies, so locking future pages could make allocations fail
         steps = [_MCL_CURRENT]
     else:  # lock future pages only once they are used, because most of a thread's stack is never used
         steps = [_MCL_CURRENT, _MCL_FUTURE | _MCL_ONFAULT]

@@ -22,7 +22,7 @@ Record = Callable[[Mapping[str, Any], Literal["Warning"], str, str], None]
 
 
 class KillKind(NamedTuple):
-    """The labels by which OOM kills are counted."""
+    """The labels of the Prometheus counter of OOM kills."""
 
     namespace: str
     pod: str
@@ -105,7 +105,7 @@ class Reports:
     def _is_repeat(self, kill: Kill, victim: Container | None) -> bool:
         with self._lock:
             reported = list(self._reported)
-        # The victim's container may no longer be running, so also look for it among the containers already reported.
+        # The killed container might no longer be running, so also look for it among the containers already reported.
         victim = victim or judge(kill, [container for _, container in reported]).victim
         return victim is not None and any(
             container.cgroup == victim.cgroup and (container.oom_group or pid == kill.pid)

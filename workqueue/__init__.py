@@ -10,7 +10,7 @@ has a fake clock, and a state machine that can test any work queue. The queues n
 
     queue = WorkQueue()
     for key in ("shop/web", "shop/db", "shop/web"):
-        queue.add(key)  # a key that is already waiting is not added again
+        queue.add(key)  # a key that is already queued is not added again
 
     while len(queue):
         with queue.processing() as key:  # no other worker gets this key meanwhile

@@ -2,10 +2,11 @@
 
 The queue needs no background task for delayed items. Instead, one of the tasks that wait in `get` sets its timeout so
 that it wakes up when the next delayed item is due. `_timer_at` stores that due time. When the task leaves `get`, it
-wakes another waiting task, which takes over the timer.
+wakes another waiting task, which then sets its own timeout for the next delayed item.
 
 The queue never hands an item directly to a waiting task. It only wakes the task, which takes an item itself once it
-runs. So a task that is cancelled in between has taken no item, and only has to wake the next waiting task.
+runs. So if a task is cancelled after it was woken but before it runs, no item is lost. The cancelled task only has to
+wake the next waiting task.
 """
 
 from __future__ import annotations
@@ -52,10 +53,10 @@ class _Sleeper:
         return True
 
     def is_collected(self) -> bool:
-        """Return whether the task is being ended by the garbage collector, after its event loop has stopped.
+        """Return whether the task's event loop has stopped, which means that the garbage collector is ending the task.
 
-        The task calls this method when it ends. The garbage collector may run in a thread that already holds the
-        queue's lock, so a collected task must not acquire the lock.
+        The task calls this method when it ends. If the result is True, the task must not acquire the queue's lock,
+        because the garbage collector might be running in a thread that already holds that lock.
         """
         return not self.loop.is_running()
 
@@ -67,11 +68,12 @@ class AsyncWorkQueue(QueueShell[T]):
     `add` and `done`, are synchronous. They hold a lock only for microseconds, so you can call them from any thread,
     including the thread of the event loop.
 
-    If a task is cancelled in `get`, for example by `asyncio.timeout`, no item is lost or left in process. `get` does
-    not yield to the event loop while items are ready, so a worker that awaits nothing else starves other tasks.
+    If a task is cancelled in `get`, for example by `asyncio.timeout`, no item is lost or stays marked as being
+    processed. `get` does not yield to the event loop while items are ready, so a worker that awaits nothing else
+    starves other tasks.
 
     A queue can be created without an event loop, and can be shared by tasks of several loops in different threads.
-    Cancel waiting tasks before you close their loop, as `asyncio.run` does. If you do not, the tasks of other loops may
+    Cancel waiting tasks before you close their loop, as `asyncio.run` does. Otherwise, the tasks of other loops might
     not be woken when a delayed item is due, although the item is not lost.
 
     :param name: the name of the queue, used in error messages and as the label of the metrics
@@ -91,8 +93,8 @@ class AsyncWorkQueue(QueueShell[T]):
         """Wait until an item is ready, and return it. Call `done` when you have processed the item.
 
         :param timeout: seconds to wait for an item; None waits without limit, and 0 or less does not wait
-        :raises ShutDown: the queue was shut down and no item is ready. This is raised even if an item in process will
-            become ready again, because the worker that calls `done` for that item is expected to call `get` next
+        :raises ShutDown: the queue was shut down and no item is ready. `get` does not wait for an item that was added
+            again while being processed, because the worker that calls `done` for it is expected to call `get` next
         :raises GetTimeout: no item became ready in time
         """
         self._acquire()
@@ -185,9 +187,9 @@ class AsyncWorkQueue(QueueShell[T]):
     async def shut_down_with_drain(self, timeout: float | None = None) -> bool:
         """Shut down like `shut_down`, then wait until the workers have processed all remaining items.
 
-        The remaining items are those that are ready, pending or in process, so the workers must continue to call `get`
-        and `done`. Returns True when all items are done. Returns False if `timeout` seconds pass first, or if
-        `shut_down` is called in the meantime.
+        The remaining items are those that are ready or being processed, including items that were added again during
+        processing. The workers must therefore continue to call `get` and `done`. Returns True when all items are done.
+        Returns False if `timeout` seconds pass first, or if `shut_down` is called in the meantime.
 
         :param timeout: seconds to wait for the workers; None waits without limit
         """

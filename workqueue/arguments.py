@@ -7,11 +7,10 @@ Hot paths such as `WorkQueue.add` are not checked.
 
 When a function is first called, each of its annotations is converted to a `Rule`. The rules are stricter than a type
 checker in cases where Python would hide a mistake. A bool is not accepted as a number, and a string or a dict is not
-accepted as a list. A callback may be async or a generator only if its annotation says so. The rules do not check
-ranges of values, which the functions check themselves.
+accepted as a list. A callback may be an async function or a generator function only if the parameter's annotation
+allows that. The rules do not check ranges of values, which the functions check themselves.
 
-All packages of the distribution use this module. It is part of `workqueue` because the other packages import
-`workqueue` anyway.
+All packages of pysedna use this module. It is part of `workqueue` because the other packages import `workqueue` anyway.
 """
 
 from __future__ import annotations
@@ -86,7 +85,8 @@ class Checker:
             raise self._error(value, argument, rule)
 
     def _wrap(self, function: Callable[..., Any]) -> Callable[..., Any]:
-        # An annotation may name a class that its module has not defined yet, so the rules are built at the first call.
+        # An annotation might name a class that is defined later in its module, so the annotations are evaluated only
+        # when the function is first called.
         parameters = functools.cache(lambda: Parameters(function))
 
         @functools.wraps(function)
@@ -103,7 +103,7 @@ class Checker:
         return check_and_call
 
     def _error(self, value: object, argument: str, rule: Rule) -> TypeError | ValueError:
-        # An argument of the type bytes is a payload, such as a password for stdin, so its value is not shown.
+        # An argument that accepts bytes can hold a secret, such as a password for stdin, so show only the value's type.
         shown = type(value).__name__ if rule.accepts(b"") else _function_header(value) or self._show(value)
         error = ValueError if type(value) in rule.types_of_choices else TypeError
         return error(f"{argument}: expected {rule.expected}, got {shown}")
@@ -148,7 +148,10 @@ class Parameters:
                     self.by_position.append((name, self.by_keyword[name]))
 
     def first_wrong(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[str, Any, Rule] | None:
-        """Return the name, value and rule of the first wrong argument. Missing arguments are left to Python."""
+        """Return the name, value and rule of the first invalid argument, or None if all arguments are valid.
+
+        Missing arguments are not reported, because Python raises TypeError for them when the function is called.
+        """
         for (name, rule), value in zip(self.by_position, args, strict=False):
             if rule is not ANYTHING and not rule.accepts(value):
                 return name, value, rule
@@ -261,7 +264,7 @@ def _callback(parameters: Any, result: Any) -> Rule:
 
 
 def _is_factory(function: Any, result: Any) -> bool:
-    """Return whether `function` is a factory of callbacks that was passed by mistake instead of a callback.
+    """Return whether `function` creates callbacks, and was passed by mistake where a callback is expected.
 
     An example is ``predicates=[field_changed]``, where the user forgot to call `field_changed`.
     """
@@ -295,7 +298,7 @@ def _is_mock(value: object) -> bool:
 
 
 def _method(function: Callable[..., Any]) -> tuple[int, list[str], Any]:
-    """Describe a method of a protocol: its number of positional arguments, its required keywords and its result."""
+    """Return the number of required positional arguments, the required keywords and the return type of a method."""
     signature = inspect.signature(function)
     _self, *required = (each for each in signature.parameters.values() if each.default is each.empty)
     count = sum(each.kind in (each.POSITIONAL_ONLY, each.POSITIONAL_OR_KEYWORD) for each in required)
@@ -307,8 +310,9 @@ def _method(function: Callable[..., Any]) -> tuple[int, list[str], Any]:
 def _can_call(function: Any, count: int | None, keywords: Iterable[str], result: Any) -> bool:
     """Return whether `function` can be called with `count` positional arguments and with `keywords`.
 
-    Calling an async function or a generator function does not run its body. Such a function is therefore accepted only
-    if the expected return type, `result`, is an awaitable or an iterable, respectively.
+    Calling an async function or a generator function does not run its body. So an async function is accepted only if
+    the expected return type, `result`, is an awaitable. A generator function is accepted only if `result` is an
+    iterable.
     """
     if not callable(function):
         return False
@@ -338,7 +342,7 @@ def _may_return(result: Any, classes: Sequence[object]) -> bool:
 
 
 def _evaluate(annotation: Any, function: Callable[..., Any]) -> Any:
-    """Evaluate an annotation. Returns Any if it is missing, or uses a name that is imported only for type checking."""
+    """Evaluate an annotation. Return Any if it is missing, or if it uses a name that is undefined at run time."""
     if annotation is inspect.Parameter.empty:
         return Any
     try:
@@ -355,7 +359,8 @@ def _type_name(annotation: Any) -> str:
 def _class_name(cls: type[Any]) -> str:
     """Return the name of a class for an error message.
 
-    Classes from `threading` are prefixed with their module, because asyncio and informers also have a class Event.
+    Classes from `threading` are prefixed with their module, because asyncio and informers also have classes named
+    `Event`, which could be confused with `threading.Event`.
     """
     return f"threading.{cls.__name__}" if cls.__module__ == "threading" else cls.__name__
 

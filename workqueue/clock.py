@@ -1,8 +1,8 @@
 """The `Clock` protocol, its real implementation `MonotonicClock`, and `Deadline`.
 
-The pure state machines take the current time as an argument. All other code reads the time from a clock that is passed
-in, so that tests can substitute `workqueue.testing.FakeClock`. The protocol also has methods for waiting, because a
-fake clock must wake up the waiting threads when a test advances it.
+Pure state machines such as `workqueue.core` take the current time as an argument. All other code reads the time from a
+clock that is passed in, so that tests can substitute `workqueue.testing.FakeClock`. Waiting also goes through the
+`Clock` protocol, because a fake clock must wake up the waiting threads when a test advances it.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class Clock(Protocol):
         """Wait until `condition` is notified or `timeout` seconds pass. Returns False if the wait timed out.
 
         If the caller called `now()` just before, the timeout counts from that call. A timeout of NaN raises ValueError.
-        Like any wait on a condition variable, this method may return early, so call it in a loop that checks what you
+        Like any wait on a condition variable, this method might return early, so call it in a loop that checks what you
         are waiting for.
 
         :param condition: must be held by the caller. It is released during the wait, and held again on return
@@ -78,7 +78,7 @@ def validate_time_limit(seconds: float | None, argument: str) -> None:
 class MonotonicClock(Clock):
     """The machine's monotonic clock (`time.monotonic`). It stops while the machine is suspended."""
 
-    # Queues read the clock in every operation, so `now` is the builtin itself, which saves a method call.
+    # Queues read the clock in every operation, so `now` is `time.monotonic` itself, which saves a method call.
     now = staticmethod(time.monotonic)
 
     def wait(self, condition: threading.Condition, timeout: float | None) -> bool:

@@ -11,13 +11,14 @@ An item is queued at most once. A queued item is in one of three states:
 
 In addition, an item is *in process* from `get` until `done`. That period is called a *run* of the item.
 
-Items with a higher priority are returned first. *Ageing* keeps the other items from starving: from time to time, `get`
-returns the item that has been ready longest, if it has been ready for more than `max_priority_age` seconds.
+Items with a higher priority are returned first. *Ageing* keeps low-priority items from starving: from time to time,
+`get` returns the item that has been ready longest, if it has been ready for more than `max_priority_age` seconds.
 
-Ready entries are kept in the order in which they became ready. As long as all ready entries have the same priority,
-`get` returns them in that order. When a second priority appears, the entries are also grouped into one *priority class*
-per priority, until no entry is ready any more. So a queue that uses no priorities spends no time on priority classes,
-and creating the classes takes at most one step per entry.
+Each queued item is represented by an *entry*. Ready entries are kept in the order in which they became ready. As long
+as all ready entries have the same priority, `get` returns them in that order. When a second priority appears, the
+entries are also grouped by priority, and each group is called a *priority class*. The classes exist until no entry is
+ready any more. So a queue that uses no priorities spends no time on priority classes, and creating the classes takes
+at most one step per entry.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ __all__ = ["AGEING_INTERVAL", "QueueEntry", "QueueState", "Statistics", "require
 T = TypeVar("T")
 
 AGEING_INTERVAL = 8
-"""Ageing overrides the priorities in at most one of this many consecutive calls of `get`."""
+"""In at most one of this many consecutive calls, `get` ignores the priorities and returns the oldest ready item."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,7 +55,10 @@ class Statistics:
     pending: int
     """Items that were added again while in process, and that will become ready after `done`."""
     adds: int
-    """How often an item became ready or pending. Adding an item that is already ready or pending does not count."""
+    """How often an item was added without a delay, or a delayed item became due.
+
+    An add does not count if the item was already ready, or was already queued to run again after `done`.
+    """
     retries: int
     """Calls of `add_after` and `add_rate_limited`."""
     gets: int
@@ -62,7 +66,7 @@ class Statistics:
     aged: int
     """Items that `get` returned ahead of their turn in the priority order, because they had been ready longest."""
     cancelled: int
-    """Entries removed by `cancel`."""
+    """Queued items that `cancel` has removed."""
     dropped: int
     """Items that were dropped because they were added after shutdown, or were not yet due at shutdown."""
     oldest_age: float
@@ -77,8 +81,8 @@ class Statistics:
 class QueueEntry(Generic[T]):
     """An item in the queue, from `add` to `done`.
 
-    The class has no `__init__`, because calling it would make `add` 25% slower. The code that creates an entry sets the
-    attributes itself.
+    The class has no `__init__`, because the call of `__init__` would make `add` 25% slower. The code that creates an
+    entry sets the attributes itself.
     """
 
     __slots__ = ("item", "priority", "queued_at", "ready_at", "started_at")
@@ -86,7 +90,7 @@ class QueueEntry(Generic[T]):
     item: T
     priority: int
     queued_at: float  # when the item was added or, for a delayed item, when it became due
-    ready_at: float  # equals `queued_at`, except that a pending item becomes ready when its previous run is done
+    ready_at: float  # equals `queued_at`, or the time of `done` if the item was added again while being processed
     started_at: float  # when `get` returned the item; not set before then
 
 
@@ -99,10 +103,10 @@ def _entry(item: T, priority: int, at: float) -> QueueEntry[T]:
 
 
 class _Wait(Generic[T]):
-    """A waiting item, which is due later.
+    """A delayed item that is not due yet.
 
-    The heap may have several entries for the item. Only the entry whose order number equals `order` is valid, and the
-    other entries are stale.
+    The heap of due times (`QueueState._heap`) can have several entries for the item. Only the entry whose order number
+    equals `order` is valid, and the other entries are stale.
     """
 
     __slots__ = ("due", "item", "order", "priority")
@@ -117,7 +121,8 @@ class _Wait(Generic[T]):
 class QueueState(Generic[T]):
     """The state of one queue. Not thread-safe: the caller holds a lock around each call.
 
-    :param max_priority_age: seconds after which ageing may choose a ready item (see `WorkQueue`); None turns ageing off
+    :param max_priority_age: seconds after which a ready item may be returned ahead of items with a higher priority
+        (ageing, see `WorkQueue`); None orders strictly by priority
     """
 
     def __init__(self, *, max_priority_age: float | None = 30.0, name: str = "") -> None:
@@ -127,19 +132,19 @@ class QueueState(Generic[T]):
             raise ValueError(f"max_priority_age must be None or at least 0, not {max_priority_age!r}")
         self._ready: OrderedDict[T, QueueEntry[T]] = OrderedDict()  # in the order in which they became ready
         self._processing: dict[T, QueueEntry[T]] = {}
-        self._pending: dict[T, QueueEntry[T]] = {}  # the next runs of items in process
+        self._pending: dict[T, QueueEntry[T]] = {}  # items that were added again while being processed
         self._waiting: dict[T, _Wait[T]] = {}
         self._heap: list[tuple[float, int, _Wait[T]]] = []
         # While `_classes` is empty, all ready entries have this priority.
         self._only_priority = 0
-        # Once priorities differ, each ready entry is also stored in the class for its priority. Empty classes are
-        # removed. `_priorities` has the keys of `_classes` in ascending order.
+        # Once priorities differ, `_classes` also groups the ready entries by priority. Empty groups are removed.
+        # `_priorities` has the keys of `_classes` in ascending order.
         self._classes: dict[int, OrderedDict[T, QueueEntry[T]]] = {}
         self._priorities: list[int] = []
         self._order = 0
         self.shutting_down = False
         self._adds = self._retries = self._gets = self._aged = self._cancelled = self._dropped = 0
-        self._gets_when_aged = 0  # the value of `_gets` after ageing last chose an item
+        self._gets_when_aged = 0  # the value of `_gets` after an item was last chosen by age instead of by priority
 
     # -- adding ------------------------------------------------------------------------------------------------------
 
@@ -187,7 +192,7 @@ class QueueState(Generic[T]):
     def add_after(self, item: T, delay: float, priority: int | None, now: float) -> bool:
         """Make `item` ready after `delay` seconds.
 
-        Returns True if the item became ready at once, or if it is now due before all other waiting items.
+        Returns True if the item became ready at once, or if it is now due before all other delayed items.
         """
         due = now + validate_seconds(delay, "delay")
         if priority is not None:
@@ -231,9 +236,9 @@ class QueueState(Generic[T]):
         return earliest
 
     def _add_rerun(self, running: QueueEntry[T], priority: int, now: float) -> None:
-        """Make an item that is in process pending, so that it becomes ready again after `done`.
+        """Queue an item that is being processed, so that it becomes ready again after `done`.
 
-        If the item also has a waiting entry, that entry is removed.
+        If the item was also added with a delay and is not due yet, that delayed entry is removed.
         """
         priority = self._stop_waiting(running.item, priority)
         rerun = self._pending.get(running.item)
@@ -244,7 +249,7 @@ class QueueState(Generic[T]):
             rerun.priority = priority
 
     def _stop_waiting(self, item: T, priority: int) -> int:
-        """Remove the waiting entry of `item`, if any. Returns the higher of `priority` and the entry's priority."""
+        """Remove the delayed entry of `item`, if any. Returns the higher of `priority` and the entry's priority."""
         wait = self._waiting.get(item)
         if wait is None:
             return priority
@@ -261,9 +266,9 @@ class QueueState(Generic[T]):
     # -- priorities --------------------------------------------------------------------------------------------------
 
     def _open_classes(self, entry: QueueEntry[T]) -> None:
-        """Create the priority classes, because `entry` has just become ready with a different priority.
+        """Group the ready entries by priority, because the new `entry` has a different priority than the others.
 
-        If `entry` is the only ready entry, no classes are needed, and only its priority is recorded.
+        If `entry` is the only ready entry, no groups are needed, and only its priority is recorded.
         """
         if len(self._ready) == 1:
             self._only_priority = entry.priority
@@ -275,7 +280,10 @@ class QueueState(Generic[T]):
         self._enter_class(entry)
 
     def _raise_ready(self, entry: QueueEntry[T], priority: int) -> None:
-        """Raise the priority of a ready entry, which moves it to the end of its new class. Its age does not change."""
+        """Raise the priority of a ready entry, and move it behind the other entries that have the new priority.
+
+        The time at which the entry became ready does not change.
+        """
         if not self._classes:
             self._classes[entry.priority] = self._ready.copy()
             self._priorities.append(entry.priority)
@@ -300,7 +308,7 @@ class QueueState(Generic[T]):
     # -- time --------------------------------------------------------------------------------------------------------
 
     def next_due(self) -> float:
-        """Return when the first waiting item is due, or infinity if there is none."""
+        """Return when the next delayed item is due, or infinity if there is none."""
         heap = self._heap
         while heap:
             due, order, wait = heap[0]
@@ -310,9 +318,9 @@ class QueueState(Generic[T]):
         return math.inf
 
     def promote(self, now: float) -> bool:
-        """Promote the waiting items that are due, and return whether any item is ready.
+        """Make the delayed items that are due ready, and return whether any item is ready.
 
-        A promoted item becomes ready, or pending if it is in process.
+        If a due item is still being processed, it becomes ready only after `done`.
         """
         if self._heap:
             self._promote(now)
@@ -331,7 +339,8 @@ class QueueState(Generic[T]):
                 self._make_ready(_entry(wait.item, wait.priority, due))
             else:
                 self._add_rerun(running, wait.priority, due)
-        # Now that the due items have left the heap, most of its remaining entries may be stale.
+        # Now that the due items have left the heap, most of its remaining entries might be stale, which means that
+        # their items were cancelled or rescheduled.
         self._sweep_heap()
 
     # -- processing --------------------------------------------------------------------------------------------------
@@ -358,14 +367,15 @@ class QueueState(Generic[T]):
             entry = self._choose(now) if self._classes else ready.popitem(False)[1]
             entry.started_at = now
             processing[entry.item] = entry
-            self._gets += 1  # counted per entry, because `_choose` uses the count to decide when ageing applies
+            self._gets += 1  # counted per entry, because `_choose` uses the count to decide when to choose by age
             entries.append(entry)
         return entries
 
     def _choose(self, now: float) -> QueueEntry[T]:
         """Remove and return the next ready entry.
 
-        Normally this is the first entry of the highest priority. When ageing applies, it is the oldest ready entry.
+        Normally this is the first entry of the highest priority. To prevent starvation, it is sometimes the oldest
+        ready entry instead (see `AGEING_INTERVAL`).
         """
         if self._gets - self._gets_when_aged >= AGEING_INTERVAL - 1:
             aged = self._choose_aged(now)
@@ -385,7 +395,7 @@ class QueueState(Generic[T]):
         if not now - oldest.ready_at > self._max_age:
             return None
         if oldest is next(iter(self._classes[self._priorities[-1]].values())):
-            return None  # the oldest entry is also first by priority, so ageing is not needed
+            return None  # the oldest entry is also first by priority, so the normal order returns it anyway
         self._aged += 1
         self._gets_when_aged = self._gets + 1  # the caller has not counted the current `get` yet
         del self._ready[oldest.item]
@@ -393,9 +403,9 @@ class QueueState(Generic[T]):
         return oldest
 
     def done(self, item: T, now: float) -> tuple[QueueEntry[T], bool]:
-        """End the processing of `item`. Returns its entry, and True if it was pending and is ready again."""
+        """End the processing of `item`. Return its entry, and whether it was added again meanwhile and is now ready."""
         if self._heap:
-            self._promote(now)  # promote first, because this item may have become due while it was in process
+            self._promote(now)  # handle due items first, because this item might have become due while being processed
         entry = self._processing.pop(item, None)
         if entry is None:
             raise NotProcessing(item, self._name)
@@ -407,9 +417,9 @@ class QueueState(Generic[T]):
         return entry, True
 
     def cancel(self, item: T, now: float) -> bool:
-        """Remove the queued entry of `item` (ready, waiting or pending). Returns True if there was one."""
+        """Remove `item` if it is ready, delayed, or queued to run again after `done`. Return True if it was removed."""
         if self._heap:
-            self._promote(now)  # promote first, so that an item that is already due is still counted in `adds`
+            self._promote(now)  # handle due items first, so that an item that is already due is still counted in `adds`
         if (entry := self._ready.pop(item, None)) is not None:
             if self._classes:
                 self._leave_class(entry)
@@ -477,7 +487,7 @@ class QueueState(Generic[T]):
     # -- stale heap entries ------------------------------------------------------------------------------------------
 
     def slots(self) -> dict[str, tuple[int, int]]:
-        """Return how many entries each internal data structure has, and how many of those entries are not stale.
+        """Return how many entries each internal data structure has in total, and how many of them are still valid.
 
         This method is meant for tests and debugging.
         """

@@ -35,7 +35,8 @@ class _ItemError(WorkQueueError):
         self.item = item
         self.queue = queue
 
-    # The message is formatted lazily, because a queue raises with its lock held and must not call the item's repr then.
+    # The message is formatted lazily. A queue raises this error with its lock held, and must not run user code such as
+    # the item's `__repr__` while it holds the lock.
     def __str__(self) -> str:
         where = f"work queue {self.queue!r}: " if self.queue else ""
         return where + self._problem.format(repr(self.item))

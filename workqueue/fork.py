@@ -27,7 +27,7 @@ def after_fork(owner: T, repair: Callable[[T], None]) -> None:
 
     :param owner: the object to repair. It must be fully initialized, because another thread may fork at any moment
     :param repair: repairs the object in the child. The function must not acquire a lock inherited from the parent. It
-        also must not hold a reference to `owner`, as a bound method does, or `owner` would never be freed
+        also must not hold a reference to `owner`, or `owner` would never be freed, so do not pass a bound method
     """
     _repairs[owner] = repair
 
@@ -35,8 +35,8 @@ def after_fork(owner: T, repair: Callable[[T], None]) -> None:
 def disown_socket(sock: socket.socket) -> None:
     """Make this process's copy of a socket behave as if the peer had closed it. Other processes are not affected.
 
-    The file descriptor is redirected to a dead socket instead of being closed. The number of a closed descriptor could
-    be reused, and objects that still have that number would then access an unrelated file.
+    The file descriptor is redirected to a socket whose peer is closed. If the descriptor were closed instead, its
+    number could be reused, and objects that still have that number would then access an unrelated file.
     """
     if sock.fileno() != -1:
         replacement, peer = socket.socketpair()

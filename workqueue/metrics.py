@@ -62,11 +62,11 @@ class PrometheusQueueMetrics:
     `workqueue_depth`, `workqueue_adds_total`, `workqueue_queue_duration_seconds`, `workqueue_work_duration_seconds`,
     `workqueue_unfinished_work_seconds`, `workqueue_longest_running_processor_seconds`, `workqueue_retries_total`.
 
-    `workqueue_depth` counts the ready and the pending items. If several queues have the same name, their metrics are
-    added up. After a queue has been garbage collected, its counters keep the values of the last scrape, and the queue
-    no longer contributes to the gauges.
+    `workqueue_depth` counts the items that are ready, plus the items that were added again while being processed. If
+    several queues have the same name, their metrics are added up. After a queue has been garbage collected, its
+    counters keep the values of the last scrape, and the queue no longer contributes to the gauges.
 
-    This object is itself a Prometheus collector, so `registry.unregister(provider)` removes all of its metrics.
+    This object is itself a Prometheus collector, so passing it to `registry.unregister` removes all of its metrics.
 
     :param registry: the registry to use, by default a new one; also available as the attribute `registry`
     :param labels: the names of the labels, each of which gets the queue's name as its value. controller-runtime uses

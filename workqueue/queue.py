@@ -2,7 +2,7 @@
 
 The queue needs no background thread for delayed items. Instead, one of the threads that wait in `get` sets its timeout
 so that it wakes up when the next delayed item is due. `_timer_at` stores that due time. When the thread leaves `get`,
-it wakes another waiting thread, which takes over the timer.
+it wakes another waiting thread, which then sets its own timeout for the next delayed item.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ class WorkQueue(QueueShell[T]):
     every `AGEING_INTERVAL` (8) calls.
 
     While the queue holds its lock, the only user code that it calls is the clock and the items' `__hash__` and
-    `__eq__`. Do not call the queue from a signal handler or a finalizer.
+    `__eq__`. Do not call the queue from a signal handler or a finalizer such as `__del__`.
 
     >>> queue = WorkQueue()
     >>> queue.add("default/web")
@@ -61,8 +61,8 @@ class WorkQueue(QueueShell[T]):
         """Block until an item is ready, and return it. Call `done` when you have processed the item.
 
         :param timeout: seconds to wait for an item; None waits without limit, and 0 or less does not wait
-        :raises ShutDown: the queue was shut down and no item is ready. This is raised even if an item in process will
-            become ready again, because the worker that calls `done` for that item is expected to call `get` next
+        :raises ShutDown: the queue was shut down and no item is ready. `get` does not wait for an item that was added
+            again while being processed, because the worker that calls `done` for it is expected to call `get` next
         :raises GetTimeout: no item became ready in time
         """
         self._acquire()
@@ -121,8 +121,8 @@ class WorkQueue(QueueShell[T]):
                     raise GetTimeout(f"no item became ready in work queue {self.name!r} within {timeout} seconds")
                 self._sleep(now, until)
                 now = self._now()
-                # Look for an entry even if the wait timed out. A notification may have arrived at the same moment, and
-                # it must not be lost.
+                # Look for an item even if the wait timed out. This thread might have been notified of a new item at the
+                # same moment, and no other thread would be woken for that item.
                 entry = self._core.take(now)
                 if entry is not None:
                     return entry
@@ -139,9 +139,10 @@ class WorkQueue(QueueShell[T]):
         try:
             self._clock.wait(self._available, None if until == math.inf else until - now)
         finally:
-            # A timeout or the clock can also wake a thread, so we cannot tell whether this thread was the one notified.
-            # We therefore count the first thread that runs as the notified one. At least `_woken` other threads are
-            # then still about to run, and each of them wakes a further thread if more items are ready.
+            # A thread can also be woken by its timeout or by the clock, so we cannot tell whether this thread was
+            # notified. We therefore count the first thread that runs as the notified one. This is safe, because at
+            # least `_woken` other threads are still about to run, and each of them wakes another thread if more items
+            # are ready.
             if self._woken:
                 self._woken -= 1
             else:
@@ -152,9 +153,9 @@ class WorkQueue(QueueShell[T]):
     def shut_down_with_drain(self, timeout: float | None = None) -> bool:
         """Shut down like `shut_down`, then wait until the workers have processed all remaining items.
 
-        The remaining items are those that are ready, pending or in process, so the workers must continue to call `get`
-        and `done`. Returns True when all items are done. Returns False if `timeout` seconds pass first, or if
-        `shut_down` is called in the meantime.
+        The remaining items are those that are ready or being processed, including items that were added again during
+        processing. The workers must therefore continue to call `get` and `done`. Returns True when all items are done.
+        Returns False if `timeout` seconds pass first, or if `shut_down` is called in the meantime.
 
         :param timeout: seconds to wait for the workers; None waits without limit
         """

@@ -4,9 +4,9 @@ The limiters follow client-go's rate limiters, except that their delays cannot o
 `when(item)` counts a failure and returns the seconds until the item may run again. `forget(item)` resets the count. All
 limiters in this module are thread-safe.
 
-To bound its memory, a limiter that counts failures per item forgets *idle* items, which have not failed for twice the
-limiter's longest delay. It keeps an idle item that is still queued or in process. A `WorkQueue` gives its limiter that
-information through the `UsageAware` protocol.
+To bound its memory, a limiter that counts failures per item forgets *idle* items. An item is idle if it has not failed
+for a period of twice the limiter's longest delay. However, the limiter keeps an idle item that is still queued or being
+processed. A `WorkQueue` tells its limiter which items those are through the `UsageAware` protocol.
 """
 
 from __future__ import annotations
@@ -61,10 +61,10 @@ class RateLimiter(Protocol[T_contra]):
 
 @runtime_checkable
 class UsageAware(Protocol):
-    """A rate limiter that checks whether idle items are still in use before it forgets them."""
+    """A rate limiter that forgets items that have not failed for a long time, unless a queue still uses them."""
 
     def watch_usage(self, in_use: Callable[[object], bool]) -> None:
-        """Register `in_use`, which the limiter must call before it forgets an idle item.
+        """Register `in_use`, which the limiter must call before it forgets an item that has not failed for a long time.
 
         Each queue that uses the limiter calls this method once. `in_use` is a bound method of the queue, so keep only a
         weak reference to it. Otherwise the queue lives as long as the limiter.
@@ -74,7 +74,10 @@ class UsageAware(Protocol):
 
 
 class _Failures(Generic[T]):
-    """Failure counts per item, in the order of last use. Idle items are removed a few at a time. Thread-safe."""
+    """Failure counts per item, in the order of last use. Thread-safe.
+
+    An item is *idle* if it has not failed for `idle_after` seconds. Idle items are removed a few at a time.
+    """
 
     def __init__(self, idle_after: float, clock: Clock | None) -> None:
         self._idle_after = idle_after
@@ -89,7 +92,8 @@ class _Failures(Generic[T]):
         with self._lock:
             count = self._items.pop(item, (0, now))[0]
             self._items[item] = (count + 1, now)
-        # Each call adds at most one item and removes up to two idle items, so the number of idle items shrinks.
+        # Each call adds at most one item, but removes up to two items that have not failed for a long time. So such
+        # items cannot pile up.
         self._drop_idle(now)
         self._drop_idle(now)
         return count
@@ -116,7 +120,7 @@ class _Failures(Generic[T]):
             if now - self._items[oldest][1] <= self._idle_after:
                 return
             users = list(self._users)
-        # Ask the queues without holding our lock, because each queue acquires its own lock to answer.
+        # Ask the queues whether they still use the item. Do not hold our lock, because each queue acquires its own.
         used = any(in_use(oldest) for user in users if (in_use := user()) is not None)
         with self._lock:
             count, last_used = self._items.get(oldest, (0, now))
@@ -155,7 +159,7 @@ class ItemExponentialFailureRateLimiter(_PerItemRateLimiter[T]):
 
     :param base_delay: the first delay in seconds, at least 0
     :param max_delay: the longest delay in seconds, which must be finite
-    :param clock: measures how long items have been idle
+    :param clock: measures the time since an item last failed, so that old failure counts can be dropped
     :raises ValueError: a delay is negative or infinite, or `base_delay` is above `max_delay`
     """
 
@@ -181,7 +185,7 @@ class ItemFastSlowRateLimiter(_PerItemRateLimiter[T]):
     :param fast_delay: seconds before each of the first retries
     :param slow_delay: seconds before each later retry
     :param max_fast_attempts: how many retries use `fast_delay`
-    :param clock: measures how long items have been idle
+    :param clock: measures the time since an item last failed, so that old failure counts can be dropped
     :raises ValueError: a number is negative, or `fast_delay` is above `slow_delay`
     """
 

@@ -3,7 +3,7 @@
 `QueueShell` adds a lock, the clock, the rate limiter and the metrics to `workqueue.core.QueueState`. Each of the two
 queues implements waiting itself, but both follow the same protocol. A *getter* is a call of `get` that waits for an
 item, and `_getters` counts the getters that have not been woken yet. Any method that makes an item ready wakes one
-getter while it holds the lock. A *drainer* is a call of `shut_down_with_drain` that waits for the workers.
+getter before it releases the lock. A *drainer* is a call of `shut_down_with_drain` that waits for the workers.
 """
 
 from __future__ import annotations
@@ -31,7 +31,8 @@ class QueueShell(ABC, Generic[T]):
     """A work queue without `get` and the other methods that wait. All methods here may be called from any thread.
 
     While the queue holds its lock, the only user code that it calls is the clock and the items' `__hash__` and
-    `__eq__`. Do not call the queue from a signal handler or a finalizer. See `WorkQueue` for the arguments.
+    `__eq__`. Do not call the queue from a signal handler or a finalizer such as `__del__`. See `WorkQueue` for the
+    arguments.
     """
 
     @checked
@@ -52,11 +53,11 @@ class QueueShell(ABC, Generic[T]):
             rate_limiter = ItemExponentialFailureRateLimiter(0.005, 1000.0, clock=self._clock)
         self._limiter: RateLimiter[T] = rate_limiter
         self._lock = threading.Lock()
-        # Methods that run for every item call these two directly, because `with self._lock` takes twice as long.
+        # Methods that run for every item call `acquire` and `release` directly, because `with` takes twice as long.
         self._acquire = self._lock.acquire
         self._release = self._lock.release
         self._getters = 0  # number of waiting `get` calls that have not been woken
-        self._timer_at = math.inf  # the earliest due time for which a waiting `get` has set its timeout
+        self._timer_at = math.inf  # the earliest time at which a waiting `get` will wake up for a delayed item
         self._shut_downs = 0
         self._init_waiting()
         if isinstance(self._limiter, UsageAware):
@@ -70,15 +71,15 @@ class QueueShell(ABC, Generic[T]):
     def add(self, item: T, *, priority: int | None = None) -> None:
         """Add `item` to the queue, unless it is queued already. Never blocks.
 
-        An item that is waiting for a delay becomes ready now. An item that is in process becomes ready again after
-        `done`. After shutdown, the item is dropped and counted in `Statistics.dropped`.
+        An item that is waiting for a delay becomes ready now. An item that a worker is processing becomes ready again
+        after `done`. After shutdown, the item is dropped and counted in `Statistics.dropped`.
 
         An item that is already queued keeps the higher of its old and its new priority. If its priority rises, the item
         moves behind the other items that have the new priority.
 
         :param item: any hashable value, usually the key of an object; equal values count as the same item
-        :param priority: an int; items with a higher priority are returned first. With None, an item that is in process
-            keeps its current priority, and any other item gets 0
+        :param priority: an int; items with a higher priority are returned first. With None, an item that is being
+            processed keeps its current priority, and any other item gets 0
         """
         self._acquire()
         try:
@@ -88,7 +89,7 @@ class QueueShell(ABC, Generic[T]):
             self._release()
 
     def add_after(self, item: T, delay: float, *, priority: int | None = None) -> None:
-        """Add `item` after `delay` seconds, or at once if `delay` is 0 or less. Otherwise this method works like `add`.
+        """Add `item` after `delay` seconds, or at once if `delay` is 0 or less. In other respects, this is like `add`.
 
         An item that is already queued keeps the earlier of the two due times and the higher of the two priorities.
 
@@ -103,7 +104,7 @@ class QueueShell(ABC, Generic[T]):
     def add_rate_limited(self, item: T, *, priority: int | None = None) -> None:
         """Count a failure of `item`, and add the item after the delay that the rate limiter returns.
 
-        Otherwise this method works like `add`.
+        In other respects, this method works like `add`.
 
         :param item: any hashable value, usually the key of an object; equal values count as the same item
         :param priority: as in `add`; higher priorities are handed out first
@@ -113,7 +114,7 @@ class QueueShell(ABC, Generic[T]):
         self.add_after(item, delay, priority=priority)
 
     def cancel(self, item: T) -> bool:
-        """Remove `item` from the queue, whether it is waiting, ready or pending. Returns True if it was queued.
+        """Remove `item` if it is ready, delayed, or queued to run again after `done`. Return True if it was removed.
 
         A worker that is processing the item is not affected, and the rate limiter keeps the item's failure count.
 
@@ -125,12 +126,12 @@ class QueueShell(ABC, Generic[T]):
             return found
 
     def done(self, item: T) -> None:
-        """Mark an item that `get` returned as processed.
+        """Report that the worker has finished processing an item that `get` returned.
 
-        If the item was added again while it was in process, it becomes ready again.
+        If the item was added again while it was being processed, it becomes ready again.
 
         :param item: the item that `get` returned, or an equal value
-        :raises NotProcessing: the item is not in process
+        :raises NotProcessing: the item is not being processed
         """
         self._acquire()
         try:
@@ -152,7 +153,7 @@ class QueueShell(ABC, Generic[T]):
     def _observe_queueing(self, metrics: QueueMetrics, entry: QueueEntry[T]) -> None:
         try:
             metrics.observe_queue_duration(entry.started_at - entry.queued_at)
-        except Exception:  # noqa: BLE001 - the item is already in process, so `get` must return it even if metrics fail
+        except Exception:  # noqa: BLE001 - the item has left the queue, so `get` must return it even if metrics fail
             _log.exception("work queue %s: could not report metrics", self.name)
 
     # -- retries -----------------------------------------------------------------------------------------------------
@@ -189,11 +190,12 @@ class QueueShell(ABC, Generic[T]):
         self._wake_getters()
 
     def _wake_next_getter(self, woken: int = 0) -> None:
-        """Wake another getter when a `get` returns, if there is something for that getter to do.
+        """Wake another waiting call of `get` when one call returns, if there is something for the other call to do.
 
-        Another getter is needed if more items are ready, or if no getter has set its timeout to the next due time.
+        Another call is needed if more items are ready, or if no call is set to wake up when the next delayed item is
+        due.
 
-        :param woken: the number of getters that have been woken already, each of which will take one ready item
+        :param woken: the number of waiting calls that have been woken already, each of which will take one ready item
         """
         if self._getters and (self._core.ready_count() > woken or self._core.next_due() < self._timer_at):
             self._wake_getter()
@@ -228,7 +230,10 @@ class QueueShell(ABC, Generic[T]):
         return self._core.shutting_down
 
     def __len__(self) -> int:
-        """Return the number of ready items. Items that are waiting, in process or pending are not counted."""
+        """Return the number of items that `get` can return now.
+
+        Items that are not due yet, and items that are being processed, are not counted.
+        """
         with self._lock:
             self._core.promote(self._now())
             return self._core.ready_count()
@@ -237,7 +242,7 @@ class QueueShell(ABC, Generic[T]):
         """Return the priority with which an item is being processed, or else the priority with which it is queued.
 
         :param item: the item that was added, or an equal value
-        :raises UnknownItem: the item is neither queued nor in process
+        :raises UnknownItem: the item is neither queued nor being processed
         """
         with self._lock:
             return self._core.priority(item)

@@ -1,11 +1,11 @@
 """`Backoff`: computes how long to wait before retrying a failed request. No I/O.
 
-The wait doubles with each failure, from `base` up to `cap`. Each wait is drawn at random from the upper half of its
-range, so that the clients of a recovering server do not all retry at the same moment. The defaults are the same as in
-client-go's reflector: start at 0.8 s, double up to 30 s, and reset after two minutes without failures.
+The upper limit of the wait doubles with each failure, up to `cap`. Each wait is a random time between half of that
+limit and the limit, so that the clients of a recovering server do not all retry at the same moment. The defaults are
+the same as in client-go's reflector: start at 0.8 s, double up to 30 s, and reset after two minutes without failures.
 
-There are two differences from client-go. The jitter never makes a wait exceed the cap. And the backoff is also reset
-when requests have succeeded for longer than the last wait, so that the next outage starts with short waits.
+There are two differences from client-go. First, the jitter never makes a wait exceed the cap. Second, the backoff is
+also reset when requests have succeeded for longer than the last wait, so that the next outage starts with short waits.
 """
 
 from __future__ import annotations
@@ -54,7 +54,10 @@ class Backoff:
         return self._step
 
     def next(self, now: float, *, cap: float | None = None) -> float:
-        """Count a failure at `now` and return the seconds to wait. `cap` lowers the configured cap for this wait."""
+        """Count a failure at the time `now`, and return the number of seconds to wait.
+
+        If `cap` is lower than the configured cap, it replaces the configured cap for this wait.
+        """
         config = self._config
         if self._last is not None and now - self._last > config.reset_after:
             self._step = 0
@@ -68,8 +71,8 @@ class Backoff:
     def record_success(self, seconds: float) -> None:
         """Record that requests succeeded for `seconds`, and reset the backoff if that is longer than the last wait.
 
-        A shorter success does not reset the backoff. So if every connection fails after a few seconds, the waits still
-        grow until they are longer than a connection lasts.
+        A shorter period of success does not reset the backoff. This matters if every connection succeeds at first but
+        fails after a few seconds: the waits then keep growing until they are longer than a connection lasts.
         """
         if seconds > self._last_wait:
             self._step = 0

@@ -1,8 +1,9 @@
 """`DeltaFIFO`: the queue between reflectors and the cache, with the pending changes of each object.
 
-Reflectors add changes and one thread removes them. Both sides work in batches, under the same lock. The queue has one
-entry per key, so it never holds more keys than the cache and the server have together. The deltas of each key stay in
-order. `replace` atomically queues the deltas that make the cache match a list, starting with the tombstones.
+Reflectors add changes (*deltas*) and one thread removes them. Both sides work in batches, under the same lock. The
+queue has one entry per object key, which holds the deltas of that object in order. So the queue never holds more keys
+than the cache and the server have together. `replace` atomically queues the deltas that make the cache match a list,
+starting with the deletions of the objects that are missing from the list (*tombstones*).
 """
 
 from __future__ import annotations
@@ -86,14 +87,14 @@ class DeltaFIFO:
     `close`, queued entries can still be removed, and writes are still accepted.
 
     :param known: the store that the consumer of the queue updates. The deletion of an object that is neither in this
-        store nor queued is ignored. `replace` compares the list with this store to find deleted objects.
+        store nor queued is ignored. `replace` compares the listed objects with this store to find deleted objects.
     :param transform: applied once to every incoming object, but not to tombstones or SYNC deltas. If the transform
-        raises, `add`, `update`, `delete` and `extend` propagate the exception and leave the queue unchanged, whereas
-        `replace` keeps the previous state of that object.
-    :param on_poison: called with the key and the exception when the transform raises. If this callback is given, the
-        change is skipped and the exception is not propagated.
-    :param namespaces: the namespaces, if each of them has its own source. `replace` must then be called with the
-        namespace that was listed, and `has_synced` is False until every namespace has been listed.
+        raises, `add`, `update`, `delete` and `extend` propagate the exception and leave the queue unchanged. `replace`
+        does not propagate the exception, and keeps the previous state of the affected object.
+    :param on_poison: called with the object's key and the exception when the transform raises. If this callback is
+        given, the change is skipped and the exception is not propagated.
+    :param namespaces: the namespaces, if a separate reflector lists each of them. `replace` must then be called with
+        the namespace that was listed, and `has_synced` is False until every namespace has been listed.
     :param clock: measures the timeout of `pop`
     """
 
@@ -111,20 +112,21 @@ class DeltaFIFO:
         self._transform = transform
         self._on_poison = on_poison
         self._clock: Clock = clock or MonotonicClock()
-        # The lock is re-entrant, because `process` is called with the lock held and may add to the queue.
+        # The lock is re-entrant, because `pop` calls its `process` callback with the lock held, and the callback may
+        # add to the queue.
         self._condition = threading.Condition(threading.RLock())
         # Most keys have only one delta, which is stored without a list to save work for the garbage collector.
         self._items: _Entries = {}
-        # The order of the keys. Popping from the front of the dict itself would be quadratic.
+        # The keys, oldest first. Taking the keys from the front of the `_items` dict instead would take quadratic time.
         self._queue: deque[ObjectKey] = deque()
         self._unlisted: set[str] = set(namespaces) or {""}
         self._by_namespace = bool(namespaces)
-        self._initial = 0  # how many entries must still be popped before the first list is fully processed
+        self._initial = 0  # how many keys must still be popped until all objects of the first `replace` are processed
         self._processing = False
         self._interrupted = False
         self._closed = False
         self.overflows = 0
-        """How often a key exceeded the limit on deltas, so that intermediate changes may have been dropped."""
+        """How often a key had more than 1000 deltas queued, in which case intermediate changes might be dropped."""
 
     # ---- writing
 
@@ -162,7 +164,8 @@ class DeltaFIFO:
             return
         with self._condition:
             if not self._by_namespace and self._unlisted:
-                self._unlisted.clear()  # as in client-go, if changes arrive before any list, do not wait for a list
+                # As in client-go, if changes arrive before the first `replace`, `has_synced` does not wait for a list.
+                self._unlisted.clear()
             self._append_all(prepared)
             self._condition.notify_all()
 
@@ -176,8 +179,8 @@ class DeltaFIFO:
     ) -> None:
         """Queue the changes that make the store match `objs`.
 
-        Tombstones are queued first, for the objects that are missing from `objs`. Then a REPLACED delta is queued for
-        each object, in list order.
+        First, a deletion (a `Tombstone`) is queued for each known object that is missing from `objs`. Then a REPLACED
+        delta is queued for each object in `objs`, in order.
 
         :param objs: the complete list; if a key occurs twice, the last object wins
         :param resource_version: ignored; accepted only because the `Sink` protocol requires it
@@ -194,7 +197,7 @@ class DeltaFIFO:
             self._append_all([Delta(_DELETED, tombstone) for tombstone in tombstones])
             if self._items:
                 self._append_all(listed.values())  # type: ignore[arg-type]  # the values are single deltas, not lists
-            else:  # the queue is empty, as before a first list; reuse the dict, because a copy would double the memory
+            else:  # the queue is empty, so use `listed` itself; copying a large list would double the memory
                 self._items = listed
                 self._queue.extend(listed)
             if covered := {source for source in self._unlisted if namespace in (None, source)}:
@@ -223,7 +226,10 @@ class DeltaFIFO:
             self._condition.notify_all()
 
     def interrupt(self) -> None:
-        """Make a waiting `pop` raise `Timeout` now. If no `pop` is waiting, the next call that would wait raises."""
+        """Make a waiting `pop` raise `Timeout` now.
+
+        If no `pop` is waiting, the next `pop` that finds the queue empty raises `Timeout` instead of waiting.
+        """
         with self._condition:
             self._interrupted = True
             self._condition.notify_all()
@@ -231,14 +237,15 @@ class DeltaFIFO:
     # ---- reading
 
     def pop(self, process: Callable[[Deltas, bool], object], timeout: float | None = None) -> Deltas:
-        """Wait for the oldest entry, process it while holding the queue's lock, and return it.
+        """Wait for the oldest entry (the deltas of one object), process it with the queue's lock held, and return it.
 
-        :param process: called as ``process(deltas, is_initial)``; `is_initial` is True for entries of the first list.
-            It may add to the queue. If it raises, the exception is propagated and the deltas are lost.
+        :param process: called as ``process(deltas, is_initial)``. `is_initial` is True until the objects of the first
+            list (see `replace`) have all been processed. The function may add to the queue. If it raises, the exception
+            is propagated and the deltas are lost.
         :param timeout: seconds to wait in total; None for no limit
         :raises FIFOClosed: the queue is closed and empty
         :raises Timeout: no entry arrived in time
-        :raises RuntimeError: called from `process`
+        :raises RuntimeError: `pop` was called from inside `process`
         """
         result: list[Deltas] = []
 
@@ -254,8 +261,8 @@ class DeltaFIFO:
     ) -> int:
         """Like `pop`, but pass up to `limit` entries to one call of `process`. Return the number of entries.
 
-        The call waits only for the first entry. A batch ends at the last entry of the first list, so that it does not
-        include later entries.
+        An entry holds the deltas of one object. The call waits only until one entry is available. A batch that contains
+        the last object of the first list (see `replace`) ends with that object.
 
         :param process: called as ``process(entries, is_initial)``
         :param limit: the maximum number of entries
@@ -264,7 +271,8 @@ class DeltaFIFO:
         with self._condition:
             self._wait(timeout)
             is_initial = not self.has_synced()
-            # End the batch at the last entry of the first list, so that later changes are not reported as initial.
+            # End the batch at the last object of the first list. Otherwise, changes that arrived after that list would
+            # also be passed to `process` with `is_initial` set.
             batch = self._take(min(limit, self._initial) if self._initial else limit)
             self._processing = True
             try:
@@ -275,7 +283,7 @@ class DeltaFIFO:
             return len(batch)
 
     def has_synced(self) -> bool:
-        """Return whether the first list has been processed completely."""
+        """Return whether the objects of the first list (see `replace`) have all been popped and processed."""
         with self._condition:
             return not self._unlisted and not self._initial
 
@@ -354,7 +362,8 @@ class DeltaFIFO:
         if delta.type is not _DELETED or queued[-1].type is not _DELETED:
             queued.append(delta)
         elif isinstance(queued[-1].object, Tombstone):
-            queued[-1] = delta  # prefer an observed deletion, which has the final state, to a tombstone, which may not
+            # Two deletions in a row: keep the new one, because the queued tombstone might lack the final state.
+            queued[-1] = delta
         if len(queued) > _MOST_DELTAS:
             self.overflows += 1
             _shorten(queued)
@@ -376,7 +385,8 @@ class DeltaFIFO:
         return self._known.get(key) if self._known is not None else None
 
     def _wait(self, timeout: float | None) -> None:
-        if self._processing:  # only the thread that runs `process` can get here, because it holds the lock
+        # While the `process` callback runs, its thread holds the lock. So if the flag is set, the caller is `process`.
+        if self._processing:
             raise RuntimeError("process must not pop from its own queue")
         deadline = None if timeout is None else self._clock.now() + timeout
         while not self._queue:
@@ -392,14 +402,14 @@ class DeltaFIFO:
         items, queue = self._items, self._queue
         taken = [items.pop(queue.popleft()) for _ in range(min(limit, len(queue)))]
         if not items:
-            items.clear()  # release memory: after `pop`, a dict stays as large as it was, as during the first list
+            items.clear()  # an emptied dict keeps its peak size, which a first list makes large; `clear` frees it
         return [(queued,) if isinstance(queued, Delta) else tuple(queued) for queued in taken]
 
 
 def _shorten(deltas: list[Delta]) -> None:
     """Shorten the deltas of a key that has too many, by dropping the changes that the last delta supersedes.
 
-    An object may have been created and deleted while its deltas were queued, so that only its deletion remains. If that
+    If an object was both created and deleted while its deltas were queued, shortening leaves only its deletion. If that
     deletion directly follows the deletion of an earlier object with the same key, it is redundant and is dropped too.
     """
     last = deltas[-1]

@@ -21,7 +21,7 @@ class Reason(Enum):
     """Why an event is delivered.
 
     - WATCH: the change was received on the watch.
-    - INITIAL: the object is part of the first list, or was already cached when the handler was added.
+    - INITIAL: the object is part of the informer's first list, or was already cached when the handler was added.
     - RELIST: the change was found by comparing a new list with the cache.
     - RESYNC: the object has not changed, and is delivered again by a periodic resync.
     - MERGED: the update combines several updates, because the informer or the handler could not keep up.

@@ -155,8 +155,8 @@ class SharedInformerFactory:
         :param managed_fields: keep metadata.managedFields, even if the client drops them
         :param transform: applied to each object before it is cached; must be fast and must not change the key
         :param indexers: index functions by name. If the informer already exists, the missing indexes are added to it.
-        :param variant: a name that keeps this informer separate. Only callers that pass the same name share the
-            informer, so that its transform does not affect other callers.
+        :param variant: a name that separates this informer from other informers of the same kind and scope. Only
+            callers that pass the same name share the informer, so its transform does not affect other callers.
         :raises ValueError: the informer already exists with a different transform
         :raises SelectorError: a selector is invalid
         :raises InformerStopped: the factory was stopped
@@ -183,7 +183,8 @@ class SharedInformerFactory:
                 raise InformerStopped(f"cannot create an informer for {kind}: the factory was stopped")
             informer = self._make(key, transform, indexers)
             self._informers[key] = informer
-            if self._must_be_current:  # after `catch_up` or `confirm`, a new informer must not start from a stale list
+            # After a call of `catch_up` or `confirm`, all caches must be up to date, including the new informer's.
+            if self._must_be_current:
                 informer.catch_up()
             if self._started:
                 informer.start()
@@ -220,17 +221,20 @@ class SharedInformerFactory:
                 informer.start()
 
     def catch_up(self) -> None:
-        """Call `SharedInformer.catch_up` for all informers, including those that are created later. Does not block."""
+        """Make the caches of all informers at least as new as the server is now. Does not block.
+
+        This calls `SharedInformer.catch_up` on every informer, including the informers that are created later.
+        """
         with self._lock:
             self._must_be_current = True
             for informer in self._informers.values():
                 informer.catch_up()
 
     def confirm(self) -> bool:
-        """Call `SharedInformer.confirm` on all informers, and `catch_up` on each informer that could not be confirmed.
+        """Check that the caches of all informers are up to date, and return whether that was confirmed for every cache.
 
-        The call blocks. It returns whether all existing informers were confirmed. For informers that are created later,
-        `catch_up` is called on creation.
+        This method calls `SharedInformer.confirm` on each informer, which blocks. It calls `SharedInformer.catch_up` on
+        each informer that could not be confirmed, and on each informer that is created later.
 
         :raises InformerStopped: the factory was stopped
         """
@@ -252,7 +256,7 @@ class SharedInformerFactory:
 
     @checked
     def stop(self, timeout: float | None = None) -> bool:
-        """Stop all informers and wait for their threads. Return False if some are still running.
+        """Stop all informers and wait for their threads. Return False if some threads are still running.
 
         :param timeout: seconds to wait in total; None for no limit
         """
@@ -262,7 +266,8 @@ class SharedInformerFactory:
         for informer in informers:
             informer.request_stop()
         deadline = Deadline(timeout)
-        ended = [informer.stop(deadline.left()) for informer in informers]  # all() would stop at the first False
+        # Build the list first: with a generator, all() would skip the remaining informers after the first False.
+        ended = [informer.stop(deadline.left()) for informer in informers]
         return all(ended)
 
     def __enter__(self) -> Self:

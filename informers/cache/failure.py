@@ -82,17 +82,18 @@ class Failure:
 
 _TOO_LARGE_CAUSE = "ResourceVersionTooLarge"
 _TOO_LARGE_PHRASE = "Too large resource version"
-# An API server whose etcd is older than 3.4.31 or 3.5.13 accepts a streamed list, and then sends this as a 500.
+# An API server whose etcd is older than 3.4.31 or 3.5.13 cannot stream a list through a watch (WatchList). It accepts
+# the request, and then sends a 500 error that contains this phrase.
 _OLD_ETCD_PHRASE = "RequestWatchProgress is disabled"
 
 
 def classify(error: BaseException) -> Failure:
-    """Classify an error. Unknown exceptions are OTHER."""
+    """Return the `Failure` that describes an error. An unknown exception gets the kind `FailureKind.OTHER`."""
     if isinstance(error, ScopeError):
         return Failure(FailureKind.SCOPE, str(error))
     if not isinstance(error, ApiError | TransportError):
         return Failure(FailureKind.OTHER, describe_exception(error))
-    # A connection failure affects the requests for all kinds alike, so its message leaves out the verb and resource.
+    # A connection failure is not specific to one request, so its message leaves out the request's verb and resource.
     message = redact(error.message if isinstance(error, TransportError) else str(error)) or type(error).__name__
     if isinstance(error, KindNotFoundError):
         return Failure(FailureKind.NOT_FOUND, message)

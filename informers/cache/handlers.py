@@ -2,8 +2,9 @@
 
 Each handler has its own thread, so that a slow handler blocks neither the cache nor other handlers. Events arrive in
 batches and are delivered one by one. If the handler raises an exception, the exception is logged and counted, and
-delivery continues with the next event. A handler's filter also runs on that thread, and is applied to the object states
-that the handler has seen. Only the informer holds a `Delivery`; users get a `Registration`.
+delivery continues with the next event. A handler's filter also runs on that thread. For an update, the filter is
+applied both to the new state and to the last state that the handler saw. Only the informer holds a `Delivery`; users
+get a `Registration`.
 """
 
 from __future__ import annotations
@@ -26,10 +27,13 @@ _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 
 OTHER_HANDLERS_TIMEOUT = 1.0
-"""The most seconds that a handler waits for other handlers to finish. A limit is needed to prevent a deadlock."""
+"""The maximum number of seconds that a handler waits for other handlers when it stops the informer or removes them.
 
-# The maximum number of events that a handler thread takes from its queue at once. Events that were taken can no longer
-# be merged, so the thread takes fewer if `max_pending` is low.
+Without a limit, two handlers that wait for each other would deadlock.
+"""
+
+# The maximum number of events that a handler thread takes from its queue at once. Events are merged only while they are
+# in the queue, so the thread takes fewer events if the handler asked for early merging with a low `max_pending`.
 _CHUNK = 64
 
 
@@ -73,7 +77,8 @@ class EventHandler:
             if before:
                 return Event(EventType.DELETE, event.old, None, event.reason, False, event.old)
             return Event(EventType.ADD, None, event.new, event.reason) if after else None
-        # For a deletion, filter on the last state that the handler saw, because the final state may match differently.
+        # For a deletion, apply the filter to `held`, the last state that the handler saw. The object's final state
+        # might give a different result, and the handler would then miss the deletion of an object that it knows.
         shown = event.held if event.held is not None else event.object
         return event if self._accepts(shown) else None
 
@@ -165,8 +170,9 @@ class Registration:
     def remove(self, wait: bool = False) -> None:
         """Remove this handler. Its pending events are dropped; a running call is not interrupted. Idempotent.
 
-        :param wait: wait until the running call has finished. If a handler removes itself, it does not wait. If it
-            removes another handler, it waits at most a second, because the two handlers could otherwise deadlock.
+        :param wait: wait until the handler's running call has finished. If a handler removes itself, `remove` does not
+            wait. If a handler removes another handler, `remove` waits at most a second, because the two handlers could
+            otherwise deadlock.
         """
         self._on_remove(self._delivery)
         self._delivery.request_stop("it was removed")
@@ -201,7 +207,7 @@ class Delivery:
         self.name = name
         self.resync = resync
         self.next_resync: float | None = None
-        """When the next resync is due. Used by the informer only, under its lock."""
+        """When the next resync is due. Only the informer uses this attribute, while it holds its own lock."""
         self._handler = handler
         self._clock = clock
         self._condition = threading.Condition()
@@ -269,7 +275,7 @@ class Delivery:
             self._condition.notify_all()
 
     def mark_synced(self) -> None:
-        """Record that all initial events are queued; the handler has synced when it has processed them."""
+        """Record that all initial events are queued. The handler counts as synced once it has processed them."""
         with self._condition:
             self._pending.mark()
             self._condition.notify_all()
@@ -286,7 +292,7 @@ class Delivery:
         self._run(block=False)
 
     def request_stop(self, reason: str) -> None:
-        """Drop pending events and let the thread end after the current call.
+        """Drop the pending events, and let the thread end after the handler's current call.
 
         :param reason: the explanation to include in the error that `wait_for_sync` raises
         """
@@ -296,7 +302,9 @@ class Delivery:
             self._condition.notify_all()
 
     def disown(self, reason: str) -> None:
-        """Stop the delivery in a forked child process. Like `request_stop`, but first replace the inherited lock.
+        """Stop delivering events in a forked child process.
+
+        This is like `request_stop`, but first replaces the lock that was inherited from the parent process.
 
         :param reason: the explanation to include in the error that `wait_for_sync` raises
         """
@@ -314,7 +322,7 @@ class Delivery:
         return self._thread is not None and self._thread.is_alive()
 
     def join(self, timeout: float | None) -> bool:
-        """Wait for the thread. Return True if it has ended, or if it is the current thread.
+        """Wait for the handler's thread to end. Return True if it has ended, or if it is the calling thread.
 
         :param timeout: seconds to wait in total; None for no limit
         """
@@ -338,13 +346,14 @@ class Delivery:
                     return
                 events = self._pending.take(self._chunk)
                 self._in_flight = len(events)
-                # Call `on_gap` once, when the backlog is cleared, instead of after every merge.
+                # `on_gap` tells the handler that it may have missed changes. Call it only once, when no more events are
+                # waiting, instead of every time that events are merged.
                 if reports_gap := self._has_gap and not self._pending:
                     self._has_gap = False
             for event in events:
                 if self._stop_reason:
                     return  # type: ignore[unreachable]  # another thread may have set `_stop_reason`
-                if not isinstance(event, Event):  # the SYNCED marker
+                if not isinstance(event, Event):  # the SYNCED marker, which follows the last initial event
                     self._set_synced()
                 else:
                     self._delivered += 1

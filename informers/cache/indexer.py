@@ -49,7 +49,7 @@ def namespace_index(obj: Object) -> Sequence[str]:
 
 
 class _Index:
-    """One index: the keys for each value, and the values of each key."""
+    """One index. It maps each index value to the keys of its objects, and each object key to its index values."""
 
     __slots__ = ("entries", "fn", "name", "values")
 
@@ -63,7 +63,8 @@ class _Index:
     def apply(self, changes: Sequence[Change], column: Columns, olds: Sequence[Object | None]) -> None:
         """Update the index for `changes`.
 
-        `column` and `olds` have one item per change: the new index values, and the object that was stored before.
+        `column` and `olds` each have one item per change. `column` holds the new index values of the changed object,
+        and `olds` holds the object that was stored before the change.
         """
         for (key, _), values in zip(changes, column, strict=True):
             before = self.values.get(key, ())
@@ -75,7 +76,10 @@ class _Index:
                     del self.values[key]
 
     def known_values(self, changes: Sequence[Change]) -> list[tuple[str, ...] | None]:
-        """Return a `column` for `apply`, with None for each change whose values the index function must compute."""
+        """Return, for each change, the index values that are known without calling the index function.
+
+        A removed object has no values. The item is None if the index function must be called.
+        """
         return [() if obj is None else None for _, obj in changes]
 
     def compute(self, obj: Object) -> tuple[str, ...]:
@@ -111,7 +115,7 @@ class _NamespaceIndex(_Index):
     __slots__ = ()
 
     def known_values(self, changes: Sequence[Change]) -> list[tuple[str, ...] | None]:
-        return []  # `apply` needs only the keys
+        return []  # this class's `apply` reads the namespace from each key, and needs no index values
 
     def apply(self, changes: Sequence[Change], column: Columns, olds: Sequence[Object | None]) -> None:
         for (key, obj), old in zip(changes, olds, strict=True):
@@ -270,7 +274,7 @@ class Indexer:
         with self._lock:
             if name in self._indices:
                 raise ValueError(f"index {name!r} already exists")
-            # Build a new dict, because other threads may be iterating over the current dict.
+            # Replace `_indices` instead of changing it, because other threads may be iterating over the current dict.
             self._indices = {**self._indices, name: self._build_index(name, fn, self._items)}
 
     def index_names(self) -> Strings:

@@ -33,7 +33,8 @@ class Lister(Generic[ModelT]):
     True
 
     :param indexer: the cache; listing by namespace needs its `NAMESPACE_INDEX`
-    :param before_read: called with the namespace that is about to be read, or None for all; may block or raise
+    :param before_read: called before each read with the namespace that is read, or with None if all namespaces are
+        read. The function may block or raise.
     :param is_namespaced: returns whether the objects have a namespace, or None if that is not known yet
     """
 
@@ -73,10 +74,11 @@ class Lister(Generic[ModelT]):
         return lister
 
     def get(self, key: KeyLike) -> ModelT | None:
-        """Return the object, or None if it is not in the cache. It may still exist on the server.
+        """Return the object, or None if it is not in the cache. An object that is not cached might exist on the server.
 
         :param key: an `ObjectKey`, ``"namespace/name"``, or ``"name"`` for a cluster-scoped object
-        :raises ScopeError: the key lacks the namespace that the kind needs, or has one for a cluster-scoped kind
+        :raises ScopeError: the key has no namespace although the kind is namespaced, or has a namespace although the
+            kind is cluster-scoped
         """
         obj = self._find(as_key(key))
         for observer in self._observers:
@@ -138,8 +140,8 @@ class Lister(Generic[ModelT]):
     def _find(self, key: ObjectKey) -> Object | None:
         self._before_read(key.namespace)
         obj = self._indexer.get(key)
-        # A key that wrongly has or lacks a namespace never matches. Raise an error instead of returning None, from
-        # which a controller would conclude that the object has been deleted.
+        # A key never matches if it has a namespace for a cluster-scoped kind, or none for a namespaced kind. Raise an
+        # error for such a key, because a controller would conclude from None that the object has been deleted.
         if obj is None and (namespaced := self._is_namespaced()) is not None:
             check_scope(key, "the object", namespaced=namespaced)
         return obj

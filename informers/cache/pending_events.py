@@ -1,4 +1,4 @@
-"""`Pending`: the events waiting for a handler, limited by merging events of the same object. No I/O.
+"""`Pending`: the queue of events that wait for a handler. It merges events of the same object when it is full. No I/O.
 
 Up to `limit` events are queued unchanged. Beyond the limit, the events of each object are merged into one event, which
 keeps the queue position of the object's first event. As a result, the queue size is bounded by the number of objects,
@@ -42,14 +42,19 @@ def merge(first: Event, then: Event) -> Event | None:
             return Event(EventType.DELETE, then.old, None, reason, then.final_state_unknown, first.old)
         case EventType.DELETE, EventType.ADD:
             shown = first.old if first.held is None else first.held
-            # If the same version reappeared, as after the kind was not served for a while, the two events cancel out.
+            # If the object reappeared unchanged, the two events cancel out. This can happen when the server stops
+            # serving the kind for a while.
             return None if shown == then.new else Event(EventType.UPDATE, shown, then.new, reason)
         case _:
             return then
 
 
 class Batch:
-    """A list of events that several handlers share. The data needed for merging is computed once for all handlers."""
+    """A list of events that an informer passes to the queues of all its handlers.
+
+    A full queue merges the events of each object, for which it needs `identities` and `of_first_list`. Both properties
+    are cached here, so that they are computed only once for all queues.
+    """
 
     __slots__ = ("_first", "_identities", "events")
 
@@ -60,7 +65,7 @@ class Batch:
 
     @property
     def of_first_list(self) -> bool:
-        """Whether all events are from a first list, in which each object occurs only once."""
+        """Whether all events belong to the initial list of objects, which has only one event per object."""
         found = self._first
         if found is None:
             found = self._first = all(event.reason is _INITIAL for event in self.events)
@@ -81,14 +86,14 @@ def _identity(event: Event) -> Hashable:
 
 
 class Pending:
-    """A limited queue of events. Not thread-safe."""
+    """The queue of one handler's events. Above a size limit, it merges events of the same object. Not thread-safe."""
 
     def __init__(self, limit: int | None) -> None:
         """Create a queue that merges events when it exceeds `limit`. If `limit` is None, events are never merged."""
         self._limit = limit
         self._row: deque[Event | _Synced] = deque()
         self._merged: OrderedDict[Hashable, Event | _Synced] = OrderedDict()
-        self._only_first = True  # whether all queued events are from a first list
+        self._only_first = True  # whether all queued events belong to the initial list of objects
         self.coalesced = 0
 
     def __len__(self) -> int:
@@ -101,7 +106,7 @@ class Pending:
             return
         row = self._row
         self._only_first = (self._only_first or not row) and batch.of_first_list
-        # Each object occurs only once in a first list, so there is nothing to merge and the list may exceed the limit.
+        # The initial list has only one event per object, so merging would not shorten it. It may exceed the limit.
         if self._only_first or self._limit is None or len(row) + len(batch.events) <= self._limit:
             row.extend(batch.events)
             return
@@ -136,7 +141,7 @@ class Pending:
     def _merge(self, batch: Batch) -> None:
         merged, events, identities = self._merged, batch.events, batch.identities
         if merged.keys().isdisjoint(identities) and len(set(identities)) == len(identities):
-            merged.update(zip(identities, events, strict=True))  # fast path: no object occurs twice, as in a first list
+            merged.update(zip(identities, events, strict=True))  # fast path: no object has more than one event
             return
         for event, identity in zip(events, identities, strict=True):
             self._merge_in(event, identity)

@@ -23,8 +23,8 @@ def apply_deltas(
     Returns the object to cache (None if it was deleted), and the number of deltas that were dropped because they were
     not newer than the cached object ("time travel").
 
-    `is_initial` is True while the first list is being processed. Even then, only the objects from that list get the
-    reason INITIAL. Changes that were received on the watch in the meantime do not.
+    `is_initial` is True while the informer's first list is being processed. It gives the reason INITIAL only to the
+    objects from that list, and not to changes that were received on the watch in the meantime.
     """
     dropped, events_before = 0, len(events)
     for delta in deltas:
@@ -91,7 +91,8 @@ def _delete_event(obj: Object | Tombstone, cached: Object) -> Event:
 
 
 def _deletes(obj: Object | Tombstone, cached: Object) -> bool:
-    # A deletion with the same version as the cached object is valid: old servers send the last state unchanged.
+    # A deletion with the same version as the cached object is valid, because old API servers send a DELETED event with
+    # the object's last resourceVersion instead of a new one.
     return isinstance(obj, Tombstone) or not is_older(obj.resource_version, cached.resource_version)
 
 

@@ -40,13 +40,14 @@ _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
 
 _INITIAL_EVENTS_END = "k8s.io/initial-events-end"
-_REPLAY_SECONDS = 0.25  # how long `catch_up` lets a new watch deliver missing changes before it falls back to a list
+# How many seconds `catch_up` waits for a new watch to deliver the missing changes before it lists all objects instead.
+_REPLAY_SECONDS = 0.25
 
 
 class Reflector:
-    """Keeps a sink up to date: lists, then watches, until it is stopped. Like client-go's ``cache.Reflector``.
+    """Lists and then watches one kind to keep a store (the sink) up to date, like client-go's ``cache.Reflector``.
 
-    :param source: usually from `Resource.list_watch`
+    :param source: where to list and watch the objects; usually from `Resource.list_watch`
     :param sink: receives the lists and changes, such as a `DeltaFIFO` or an `Indexer`
     :param resync: seconds between calls of ``sink.resync()``, with 10% jitter; 0 for never
     :param reflector_config: page size, watch timeouts and backoff
@@ -55,8 +56,8 @@ class Reflector:
         longer as long as it makes progress.
     :param random: returns numbers from [0, 1) for jitter; for tests
     :param name: the name of the reflector in messages and thread names
-    :param on_change: called on the reflector's request thread after each failure, list and bookmark. At that point, all
-        changes up to `resource_version` have been passed to the sink.
+    :param on_change: called after each failure, list and bookmark, on the thread that sends the requests. At that
+        point, all changes up to `resource_version` have been passed to the sink.
     :param on_arrival: called with the objects of each page and of each batch of events, before the sink receives them
     :raises ValueError: `resync` is negative
     """
@@ -94,7 +95,8 @@ class Reflector:
         self._collected: dict[ObjectKey, Object] = {}
         self._kept: set[ObjectKey] = set()
         self._list_requested_at = self._listed_as_of = -math.inf
-        # Guards the state shared by both threads and `stop`. All other state belongs to the request thread.
+        # This condition guards the state that the reflector's two threads and `stop` share. All other state belongs to
+        # the thread that sends the requests.
         self._condition = threading.Condition()
         self._threads: list[threading.Thread] = []
         self._stopped = False
@@ -138,8 +140,9 @@ class Reflector:
     def step(self) -> None:
         """Pass the changes that the source currently has to the sink, on the calling thread.
 
-        Simulations call this method instead of `start`. The source's watches must return an empty batch instead of
-        blocking. A watch may end only by raising `ExpiredError`, after which the reflector lists again immediately.
+        Simulations call this method instead of `start`. When a watch of the source has no events, its `read_batch` must
+        return an empty list instead of blocking. A watch must not end, except by raising `ExpiredError`, after which
+        the reflector lists again immediately.
         """
         while self._stream is None:
             match self._core.next(self._clock.now()):
@@ -160,8 +163,9 @@ class Reflector:
     def catch_up(self) -> None:
         """Bring the sink up to date with the source. Does not block.
 
-        The watch or request in progress is aborted, because its connection may have gone silent. `listed_as_of`
-        advances once the sink is up to date. This method has no effect on a reflector that is driven by `step`.
+        The watch or request in progress is aborted, because its connection might be dead without having been closed.
+        Once the sink is up to date, `listed_as_of` returns a time after this call. This method has no effect on a
+        reflector that is driven by `step`.
         """
         with self._condition:
             if self._stopped:
@@ -175,7 +179,10 @@ class Reflector:
             source.interrupt()
 
     def list_versions(self) -> tuple[Versions, str] | None:
-        """Return the result of `ListWatch.versions`. The call blocks, but does not interrupt the watch."""
+        """Ask the source for the uid and resourceVersion of every object; see `ListWatch.versions`.
+
+        The call blocks, but does not interrupt the watch.
+        """
         self._counters.counts["lists"] += 1
         return self._shared_source.versions(timeout=self._request_timeout)
 
@@ -217,7 +224,7 @@ class Reflector:
 
     @property
     def failure(self) -> Failure | None:
-        """The failure of the last request, or None if that request succeeded or was sent before `catch_up`."""
+        """The failure of the last request. None if the request succeeded, or if `catch_up` has been called since."""
         return None if self._catch_up_due else self._core.failure
 
     @property
@@ -236,7 +243,10 @@ class Reflector:
 
     @property
     def listed_as_of(self) -> float:
-        """The `time.monotonic` time at which the last consistent list in the sink was requested, or -inf if none."""
+        """The `time.monotonic` time of the last request for the server's latest state that the sink reflects.
+
+        Such a request is a list without a resourceVersion (a consistent list). The value is -inf before the first one.
+        """
         return self._listed_as_of
 
     @property
@@ -291,7 +301,7 @@ class Reflector:
                 _log.exception("%s: internal error in the reflector", self.name)
                 self._core.on_sink_error(self._clock.now(), error)
             if self._may_stream and not self._core.watch_list:
-                # Streamed lists do not work, so tell the other readers of this resource not to try them.
+                # The server failed to stream a list through a watch. Tell the resource's other reflectors not to try.
                 self._watch_list_support.work = False
             failure = self.failure
             if failure is None:
@@ -346,11 +356,12 @@ class Reflector:
     def _confirm(self) -> str | None:
         """Try to confirm that the sink is up to date by comparing object versions, which is cheaper than a full list.
 
-        If the versions differ and the list would need more than one page, a short watch may deliver the missing
-        changes. Returns the source's current resourceVersion if the sink is up to date, and otherwise None.
+        If the versions differ and a full list would need more than one page, this method opens a watch for a moment, so
+        that the watch can deliver the missing changes. Returns the source's current resourceVersion if the sink is up
+        to date, and otherwise None.
 
-        It would not be enough to wait until the watch reaches the source's current resourceVersion, because a watch on
-        objects that do not change never reaches it.
+        Simply waiting until the watch reaches the source's current resourceVersion would not work. If the watched
+        objects do not change, the watch receives no events and never reaches that version.
         """
         known: Callable[[], Versions] | None = getattr(self._sink, "versions", None)
         if known is None or self._core.phase is not Phase.WATCHING:
@@ -374,7 +385,8 @@ class Reflector:
 
     def _begin_list(self, version: str) -> None:
         self._collected, self._kept = {}, set()
-        if not version:  # only a list without a resourceVersion is guaranteed to be as new as the time of its request
+        # Only a list without a resourceVersion is guaranteed to include every change that was made before the request.
+        if not version:
             self._list_requested_at = time.monotonic()
 
     def _list(self, step: RequestList) -> None:
@@ -389,7 +401,7 @@ class Reflector:
                 continue_=step.continue_,
                 timeout=self._request_timeout,
             )
-        except Exception as error:  # noqa: BLE001 - the core handles every failure
+        except Exception as error:  # noqa: BLE001 - `ReflectorCore` decides how to react to every failure
             self._on_request_error(error)
             return
         if self._stopped:
@@ -410,7 +422,7 @@ class Reflector:
             self._core.on_error(self._clock.now(), error)
 
     def _fill(self, version: str) -> bool:
-        """Replace the sink's content with the collected objects. Return False if the sink raised an exception."""
+        """Replace the sink's objects with the objects of the completed list. Return False if the sink raised."""
         objects, kept = [*self._collected.values()], {key for key in self._kept if key not in self._collected}
         self._collected, self._kept = {}, set()
         try:
@@ -442,7 +454,7 @@ class Reflector:
                 resource_version_match=step.resource_version_match,
                 timeout=self._request_timeout,
             )
-        except Exception as error:  # noqa: BLE001 - the core handles every failure
+        except Exception as error:  # noqa: BLE001 - `ReflectorCore` decides how to react to every failure
             self._on_request_error(error)
             return None
         self._hold(stream)
@@ -456,7 +468,7 @@ class Reflector:
         usable = True
         try:
             usable = self._read(stream)
-        except BaseException as error:  # noqa: BLE001 - the core handles every failure
+        except BaseException as error:  # noqa: BLE001 - `ReflectorCore` decides how to react to every failure
             failure = error
         overdue = self._release(stream)
         now = self._clock.now()
@@ -470,7 +482,10 @@ class Reflector:
             self._core.on_close(now)
 
     def _read(self, stream: WatchStream) -> bool:
-        """Read events until the stream ends. Return False if the stream began with a list that was unusable."""
+        """Read events until the watch ends.
+
+        Return False if the watch began with a list of all objects, and that list was outdated or the sink rejected it.
+        """
         extend: Callable[[Sequence[Delta]], None] | None = getattr(self._sink, "extend", None)
         while not self._stopped and (events := stream.read_batch()):
             if self._on_arrival is not None:
@@ -507,7 +522,8 @@ class Reflector:
             return
         try:
             extend(changes)
-        except Exception:  # noqa: BLE001 - no change was applied; apply them one by one, so only the invalid one fails
+        except Exception:  # noqa: BLE001 - the sink is user code
+            # A failed `extend` applies no change. Apply the changes one by one, so that only the invalid change fails.
             for change in changes:
                 self._apply(EVENT_TYPES[change.type], change.object)  # type: ignore[arg-type]
 
@@ -525,7 +541,7 @@ class Reflector:
             self._stream = stream
             self._overdue = False
             unwanted = self._stopped or self._catch_up_due
-            self._condition.notify_all()  # wake up the keeper thread, so that it uses the deadline of the new watch
+            self._condition.notify_all()  # tell the thread that closes silent watches about the new watch's deadline
         if unwanted:  # `stop` or `catch_up` was called while the stream was being opened
             stream.close()
 
@@ -543,7 +559,8 @@ class Reflector:
         now = self._clock.now()
         ends = kind == "BOOKMARK" and obj.annotations.get(_INITIAL_EVENTS_END) == "true"
         verdict = self._core.on_event(now, kind, obj.resource_version, initial_events_end=ends)
-        if kind == "BOOKMARK":  # a bookmark can make the watch's deadline earlier, so wake up the keeper thread
+        # A bookmark can shorten the time for which the watch may be silent. Wake up the thread that enforces the limit.
+        if kind == "BOOKMARK":
             with self._condition:
                 self._condition.notify_all()
         self._counters.counts["events"] += 1
@@ -581,7 +598,7 @@ class Reflector:
         if self._on_change is not None:
             self._on_change()
 
-    # ---- the keeper thread
+    # ---- the keeper thread, which runs resyncs and closes watches that are silent for too long
 
     def _keep(self) -> None:
         next_resync = self._next_resync()

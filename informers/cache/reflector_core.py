@@ -50,11 +50,11 @@ class ReflectorConfig:
     # Times in seconds, which only our own tests change.
     _watch_timeout: tuple[float, float] = (300.0, 600.0)  # each watch requests a random timeout from this range
     _watch_grace: float = 30.0  # how long a watch may outlast its requested timeout before the reflector closes it
-    # Once a watch has received a bookmark, it may be silent for this long, or for three times the longest gap between
-    # its events if that is longer.
+    # Once a watch has received a bookmark, the reflector closes the watch if it stays silent for too long. The limit is
+    # this value, or three times the longest pause between the watch's events so far, whichever is longer.
     _min_silence: float = 180.0
-    _initial_silence: float = 30.0  # how long a streamed list may go without delivering an object
-    _initial_total: float = 300.0  # how long a whole streamed list may take
+    _initial_silence: float = 30.0  # the longest pause between two objects of a list that is streamed through a watch
+    _initial_total: float = 300.0  # the longest total duration of a list that is streamed through a watch
     _short_watch: float = 1.0  # a watch that ends sooner than this, without any event, counts as a failure
     _not_found_cap: float = 5.0  # the longest backoff while a kind does not exist
     _credentials_cap: float = 5.0  # the longest backoff while a certificate or token is rejected, as during a rotation
@@ -91,7 +91,7 @@ class RequestList:
 
 @dataclass(frozen=True, slots=True)
 class RequestWatch:
-    """Open a watch. With `send_initial_events`, the stream begins with the list (WatchList)."""
+    """Open a watch. With `send_initial_events`, the watch begins with a list of all current objects (WatchList)."""
 
     resource_version: str
     timeout_seconds: int
@@ -105,10 +105,10 @@ Step = Wait | RequestList | RequestWatch
 class Reaction(Enum):
     """What the reflector does with a response."""
 
-    APPLY = "apply"  # pass the event to the sink
-    COLLECT = "collect"  # the response is part of an incomplete list: keep its objects until SNAPSHOT
+    APPLY = "apply"  # pass the event to the sink (the store or queue that the reflector fills)
+    COLLECT = "collect"  # the response is part of an incomplete list: keep its objects until the list is complete
     SNAPSHOT = "snapshot"  # the list is complete: replace the sink's content
-    STALE = "stale"  # the list is outdated or never ends: discard it and close the stream
+    STALE = "stale"  # the list is outdated or would never end: discard it, and close the watch if it came from one
     BOOKMARK = "bookmark"  # only the version has changed
     IGNORE = "ignore"
 
@@ -124,8 +124,8 @@ class Phase(Enum):
 class ReflectorCore:
     """The list-and-watch state of one source. Not thread-safe.
 
-    `version` is the resourceVersion of the last response that was applied, as sent by the server ("" before the first
-    one). `opened_at` is when the current watch was opened. Both may be read from other threads.
+    `version` is the resourceVersion of the last response that was applied, exactly as the server sent it. It is ""
+    before the first response. `opened_at` is when the current watch was opened. Other threads may read both attributes.
     """
 
     def __init__(self, config: ReflectorConfig, random: Callable[[], float], outage: Outage | None = None) -> None:
@@ -143,12 +143,13 @@ class ReflectorCore:
         self._requested: Step | None = None
         # Listing
         self._continue: str | None = None
-        self._first_page = ""  # the first page's version; watching from it catches changes made between pages
-        self._unavailable = False  # the server cannot use the last version: request a consistent list
+        # The resourceVersion of the first page. The watch starts from it, so as not to miss changes made between pages.
+        self._first_page = ""
+        self._unavailable = False  # the server cannot serve the last version: list without a resourceVersion
         self._unpaged = False  # a continue token expired or was repeated: request the list without paging
-        self._list_once = False  # the streamed list failed: request a normal list for the next attempt
-        self._missing = False  # the kind did not exist, and has not been listed since
-        self._cut_short = 0  # number of consecutive streamed lists that ended early
+        self._list_once = False  # streaming the list through a watch failed: use a normal list for the next attempt
+        self._missing = False  # the server reported that the kind does not exist, and no list has succeeded since
+        self._cut_short = 0  # how many lists in a row were streamed through a watch and ended before they were complete
         self._snapshot_at: float | None = None
         self._listed_version = ""  # the resourceVersion of the last complete list
         self._just_listed = False
@@ -168,13 +169,16 @@ class ReflectorCore:
 
     @property
     def current_at(self) -> float | None:
-        """When the source last confirmed that the sink is up to date; None before the first list."""
+        """When the server last confirmed that the reflector's objects are up to date; None before the first list."""
         return self._last_activity if self.phase is Phase.WATCHING else self._current_at
 
     # ---- requests
 
     def next(self, now: float) -> Step:
-        """Return the next step. If called again before the step is finished, returns the same kind of step."""
+        """Return the reflector's next step: a wait, a list request or a watch request.
+
+        Until the step is finished, further calls return the same kind of step.
+        """
         self.opened_at = None
         if self._wait_until is not None:
             if now >= self._wait_until and self.failure and self.failure.kind is FailureKind.REFUSED:
@@ -190,8 +194,8 @@ class ReflectorCore:
         else:
             self.phase = Phase.LISTING
             version = self._snapshot_version()
-            # Only consistent lists are paged. For a list that the server could answer from its cache, a limit would
-            # either be ignored or make the server bypass the cache.
+            # Only lists without a resourceVersion are paged. The server can answer any other list from its cache, and
+            # would then either ignore a limit or bypass the cache because of the limit.
             paged = version == _CONSISTENT and self._config.page_size > 0 and not self._unpaged
             self._requested = RequestList(
                 resource_version=version if self._continue is None else "",
@@ -294,8 +298,9 @@ class ReflectorCore:
         assert isinstance(requested, RequestWatch)
         self._collecting = requested.send_initial_events
         self._just_listed = False
-        # Opening a watch clears the last failure, with two exceptions. A streamed list clears the failure only when the
-        # list is complete, and a SILENT failure is cleared only when an event arrives.
+        # Opening a watch clears the last failure, with two exceptions. If the watch begins by streaming a list, the
+        # failure is cleared only when that list is complete. If the previous watch was closed for being silent, the
+        # failure is cleared only when an event arrives.
         if not self._collecting and self.failure is not None and self.failure.kind is not FailureKind.SILENT:
             self.failure = None
         self._synthetic = requested.resource_version in _SYNTHETIC_FROM and not requested.send_initial_events
@@ -327,7 +332,11 @@ class ReflectorCore:
 
     @property
     def is_plain(self) -> bool:
-        """Whether changes can be reported in batches with `on_changes`, because none of them can be synthetic."""
+        """Whether changes can be reported in batches with `on_changes`.
+
+        This is False while the watch might still send the synthetic ADDED events with which a watch from version "" or
+        "0" reports the existing objects.
+        """
         return not self._synthetic
 
     def on_changes(self, now: float, count: int, version: str, *, added: bool) -> Reaction:
@@ -366,7 +375,7 @@ class ReflectorCore:
         return Reaction.SNAPSHOT
 
     def deadline(self) -> float | None:
-        """Return the time at which the current watch times out unless it receives something, or None without a watch.
+        """Return the time at which the current watch times out if it stays silent. Return None if no watch is open.
 
         May be called from another thread. At worst, a race causes one unnecessary reconnect.
         """
@@ -383,7 +392,7 @@ class ReflectorCore:
         """Report that the reflector closed the watch because `deadline` had passed."""
         self.opened_at = None
         if self._collecting:
-            # The server accepted the request, but did not send the bookmark that ends the list.
+            # The server accepted the request to stream a list, but did not send the bookmark that ends the list.
             self.watch_list = False
             self._list_instead(Failure(FailureKind.SILENT, "the streamed list did not complete in time"))
             return
@@ -410,13 +419,14 @@ class ReflectorCore:
         if not self._received:
             self._relist(now, failure or Failure(FailureKind.SHORT, "the watch ended immediately without any event"))
             return
-        # Events arrived, so the version is valid; but do not reconnect in a loop if the server ends every watch early.
+        # The watch ended quickly, but it delivered events, so the version is valid and no new list is needed. Back off
+        # if the version did not advance or this keeps happening, to avoid reconnecting in a tight loop.
         self._short_watches += 1
         if self.version == self._opened_version or self._short_watches > 3:
             self._pause(now, failure or Failure(FailureKind.SHORT, "the watch ended almost immediately"))
 
     def _watch_duration(self, now: float) -> float:
-        """Return how long the watch has been open, not counting the time spent on a streamed list."""
+        """Return how long the watch has been open, not counting the time that it spent streaming the initial list."""
         if self.opened_at is None:
             return 0.0
         listed = self._snapshot_at is not None and self._snapshot_at > self.opened_at and not self._collecting
@@ -439,16 +449,19 @@ class ReflectorCore:
     # ---- catching up
 
     def on_catch_up(self) -> None:
-        """Report that the reflector aborted its watch or request to catch up. Clears the failure and any wait."""
+        """Report that `Reflector.catch_up` aborted the watch or request. This clears the failure and any wait."""
         self.opened_at = self._wait_until = self.failure = None
 
     def on_confirmed(self, now: float, version: str) -> None:
-        """Report that the sink matches a consistent list at `version`. The next watch starts from that version."""
+        """Report that the reflector's objects match the server's latest state, whose resourceVersion is `version`.
+
+        The next watch starts from that version.
+        """
         self.version = version if is_older(self.version, version) else self.version
         self._last_activity, self._just_listed = now, True
 
     def on_unconfirmed(self) -> None:
-        """Report that the sink may be out of date. The next step is a consistent list."""
+        """Report that the reflector's objects might be out of date. The next step is to list the latest state."""
         self._current_at = self.current_at
         self.phase, self._continue, self._unavailable = Phase.LISTING, None, True
 
@@ -479,7 +492,7 @@ class ReflectorCore:
         self._collecting = False
 
     def on_sink_error(self, now: float, error: BaseException) -> None:
-        """Report that the sink rejected a valid response. The next steps are a wait and a new list."""
+        """Report that the sink (the store being filled) raised for a valid response. A wait and a new list follow."""
         self.opened_at = None
         self._collecting = False
         self._relist(now, Failure(FailureKind.OTHER, describe_exception(error)))
@@ -495,40 +508,45 @@ class ReflectorCore:
             self._pause_for(now, failure, failure.retry_after or 0.0)
         else:
             if not kind.is_transient:
-                # Restart the list. After a transient failure, the token is still valid and the same page is retried.
+                # Restart the list from its first page. Only after a transient failure is the continue token known to be
+                # valid, so that the same page can be retried.
                 self._continue = None
             self._pause(now, failure)
 
     def _on_initial_error(self, now: float, failure: Failure, requested: RequestWatch, established: bool) -> None:
         kind = failure.kind
         if kind is FailureKind.UNSUPPORTED:
-            # Many healthy servers cannot stream lists, so this does not count as a failure.
+            # Many healthy servers cannot stream a list through a watch, so this rejection does not count as a failure.
             self.watch_list = False
             self._list_instead(self.failure)
         elif kind in (FailureKind.EXPIRED, FailureKind.TOO_LARGE) and requested.resource_version != _CONSISTENT:
             self._unavailable = True
             self._pause_for(now, failure, failure.retry_after or 0.0)
         elif kind is FailureKind.FORBIDDEN and not established:
-            # RBAC may allow "list" but not "watch", so try a normal list. The watch that follows reports the 403.
+            # RBAC might allow "list" but not "watch", so try a normal list instead of streaming the list through a
+            # watch. If "watch" is forbidden, the watch that follows the list fails too, and that 403 is reported.
             self._list_instead(self.failure)
         elif established:
             self._initial_cut(now, True, failure)
         else:
             self._pause(now, failure)
-            # A proxy may break streamed lists but not normal lists, so try a normal list after two failures.
+            # A proxy might break lists that are streamed through a watch while it lets normal lists pass. So after two
+            # failures, try a normal list.
             may_be_the_stream = kind in (FailureKind.CONNECTION, FailureKind.UNAVAILABLE, FailureKind.OTHER)
             self._list_once = may_be_the_stream and self._backoff.failures % 3 == 2
 
     def _on_watch_error(self, now: float, failure: Failure, established: bool) -> None:
         kind = failure.kind
         if established:
-            # A non-transient failure leads to a new list, which is expensive. In that case, reset the backoff only if
-            # the watch lasted much longer than the last wait, so that lists are not repeated in quick succession.
+            # A non-transient failure leads to a new list, which is expensive and must not be repeated in quick
+            # succession. So after such a failure, the backoff is reset only if the watch lasted longer than the last
+            # wait plus the backoff's cap.
             lasted = self._watch_duration(now)
             self._backoff.record_success(lasted if kind.is_transient else lasted - self._config.backoff.cap)
         if kind is FailureKind.EXPIRED:
-            # A 410 is normal after the server has restarted and lost its history, so list again immediately. But back
-            # off if there was a recent list and an earlier failure, because the server may be returning 410 every time.
+            # A 410 is normal after the server has restarted and lost its history, so list again immediately. However,
+            # the server might answer every watch with 410. So back off if the last list was recent and this is not the
+            # first failure.
             self._relist(now, failure, at_once=not self._listed_recently(now) or not self._backoff.failures)
         elif kind is FailureKind.TOO_LARGE:
             self._unavailable = True
@@ -536,7 +554,7 @@ class ReflectorCore:
         elif kind is FailureKind.CONNECTION and established:
             self._end_watch(now, failure)
         elif kind.is_transient:
-            # The version is still valid, so do not burden the server with another list.
+            # The resourceVersion is still valid, so resume the watch later instead of burdening the server with a list.
             self._pause(now, failure, cap=self._config._resume_cap)
         else:
             self._relist(now, failure)
@@ -552,8 +570,9 @@ class ReflectorCore:
             self._pause(now, failure)
 
     def _pause(self, now: float, failure: Failure | None, *, cap: float | None = None) -> None:
-        # When a missing CRD is installed, the server answers 503 until the CRD is established. Keep the low backoff cap
-        # for those 503s too, so that the earlier 404s do not cause a long wait.
+        # While a CRD is missing, the server answers 404, and the backoff has a low cap. After the CRD is installed, the
+        # server answers 503 until the CRD is established. Keep the low cap for those 503s. With the normal cap, the
+        # many failures counted for the 404s would cause a long wait just before the kind becomes available.
         self._missing |= failure is not None and failure.kind is FailureKind.NOT_FOUND
         if failure is not None and self._missing and failure.kind in (FailureKind.NOT_FOUND, FailureKind.UNAVAILABLE):
             cap = self._config._not_found_cap

@@ -2,8 +2,8 @@
 
 Changes flow from the Reflector through the DeltaFIFO and the Indexer to the handlers. The reflector's threads fill the
 queue. The *processing thread* reads the queue in batches, updates the cache, and then passes the events to the thread
-of each handler. A handler that is added later misses no change, because the cached objects are queued for it under the
-same lock that is held while a batch is applied.
+of each handler. When a handler is added later, all cached objects are queued for it first. This happens under the lock
+that is also held while a batch is applied, so the handler misses no change.
 """
 
 from __future__ import annotations
@@ -61,9 +61,9 @@ _log.addFilter(redact_record)
 _MIN_RESYNC = 1.0
 
 on_unsynced_read: ContextVar[Callable[[SharedInformer], None] | None] = ContextVar("on_unsynced_read", default=None)
-"""A callback that is called before a lister reads a cache that has not synced, or is still catching up.
+"""A callback that is called before a lister reads a cache that has not synced or has not completed a `catch_up`.
 
-Code that must not mistake an incomplete cache for the state of the cluster sets this variable.
+Set this variable in code that must not mistake an incomplete cache for the state of the cluster.
 """
 
 
@@ -86,8 +86,8 @@ class SharedInformer:
 
     :param source: a `ListWatch`, or a mapping from namespace to `ListWatch`. All sources in a mapping fill the same
         cache.
-    :param cluster_source: returns the source to use instead of the per-namespace sources if the kind turns out to be
-        cluster-scoped
+    :param cluster_source: returns a `ListWatch` for the whole cluster. If the kind turns out to be cluster-scoped, the
+        informer uses that `ListWatch` instead of the per-namespace sources.
     :param resync: seconds after which handlers receive every object again, unless they set their own period; 0 for
         never
     :param indexers: index functions by name. The index "namespace" always exists. Index functions run while the cache
@@ -156,13 +156,15 @@ class SharedInformer:
         self._cluster_source = cluster_source
         self._replaced: list[Reflector] = []  # per-namespace reflectors that were stopped in favor of `cluster_source`
         self._synced_namespaces: set[str | None] = set()
-        self._behind: frozenset[str | None] = frozenset()  # the namespaces whose sources are still catching up
+        self._behind: frozenset[str | None] = frozenset()  # the namespaces for which `catch_up` has not completed yet
         self._behind_since = -math.inf
-        self._last_gap: object = ({}, 0)  # the list times and overflow count when handlers were last told of a gap
+        # Each reflector's `listed_as_of` and the queue's `overflows`, as they were when the handlers were last told
+        # that they may have missed changes.
+        self._last_gap: object = ({}, 0)
         self.lister = Lister(self._indexer, self._before_read, self._is_namespaced)
-        # This lock is held while a batch is applied and queued for the handlers, and while a handler is added. If both
-        # locks are needed, the queue's lock is acquired first. The lock is re-entrant, because index functions run
-        # while it is held and may call `status`.
+        # This lock is held while a batch of changes is applied and queued for the handlers, and while a handler is
+        # added. A thread that also needs the lock of `_fifo` must acquire that lock first. This lock is re-entrant,
+        # because index functions run while it is held and may call `status`.
         self._lock = threading.RLock()
         self._deliveries: list[Delivery] = []
         self._removed: list[Delivery] = []
@@ -197,7 +199,7 @@ class SharedInformer:
 
     @property
     def namespaces(self) -> tuple[str, ...]:
-        """The namespaces that each have their own source. Empty if a single source provides all objects."""
+        """The namespaces that are listed and watched separately. Empty if a single watch provides all objects."""
         return tuple(filter(None, self._sinks))
 
     def _after_fork(self) -> None:
@@ -243,16 +245,16 @@ class SharedInformer:
     ) -> Registration:
         """Add a handler. Its functions run on a separate thread, one at a time, and in order for each object.
 
-        Does not block. A handler that is added later first receives the content of the cache, as initial adds, and then
-        all changes after it. Exceptions are logged and counted in `Registration.statistics`.
+        Does not block. If the cache already has objects, the handler first receives an initial add for each of them,
+        and then all later changes. The handler's exceptions are logged, and counted in `Registration.statistics`.
 
         :param on_add: called as ``on_add(obj, is_initial)``
         :param on_update: called as ``on_update(old, new)``
         :param on_delete: called as ``on_delete(obj, final_state_unknown)``
         :param on_event: called with the `Event` of every change, after the other functions
-        :param on_gap: called when the handler may have missed changes, which is after the informer has listed or after
+        :param on_gap: called when the handler may have missed changes: after each list by the informer, and after
             events were merged. An object may have had intermediate states that no event shows, or may have been created
-            and deleted without any event. The call is made once no events are waiting.
+            and deleted without any event. `on_gap` is not called until the handler has processed its waiting events.
         :param filter: selects the objects to deliver. An object that starts to match is delivered as an add, and an
             object that no longer matches is delivered as a delete.
         :param resync: seconds between resyncs; 0 for never, None for the informer's period. A period shorter than 1
@@ -284,14 +286,14 @@ class SharedInformer:
                 delivery.start()
             self._schedule_resync(delivery)
         if delivery.resync:
-            self._fifo.interrupt()  # the processing thread must take the next resync into account
+            self._fifo.interrupt()  # wake the thread that waits on the queue, so that it schedules this resync too
         return Registration(delivery, self._forget_handler)
 
     def _forget_handler(self, delivery: Delivery) -> None:
         with self._lock:
             if delivery in self._deliveries:
                 self._deliveries.remove(delivery)
-                # The removed handler may still be in a call, so remember it for `stop` to wait for.
+                # The removed handler might still be running. Remember it, so that `stop` can wait for its thread.
                 self._removed = [*filter(Delivery.is_alive, self._removed), delivery]
 
     # ---- lifecycle
@@ -345,10 +347,11 @@ class SharedInformer:
 
     @checked
     def stop(self, timeout: float | None = None) -> bool:
-        """Stop all threads and wait for them. Return False if one is still running after `timeout` seconds. Idempotent.
+        """Stop all threads and wait for them. Return False if a thread is still running after `timeout` seconds.
 
-        Pending events are dropped. The cache can still be read. Each thread ends within a second, unless it is blocked
-        in a handler or in a source that cannot be interrupted. `status().unfinished` names such threads.
+        The call is idempotent. Pending events are dropped, but the cache can still be read. Each thread ends within a
+        second, unless it is blocked in a handler or in a request that cannot be interrupted. `status().unfinished`
+        names such threads.
 
         If a handler calls `stop`, the call does not wait for that handler. It waits at most a second for the other
         handlers, because they may in turn be waiting for the calling handler.
@@ -369,7 +372,7 @@ class SharedInformer:
         return not self._unfinished()
 
     def request_stop(self) -> None:
-        """Tell all threads to end, without waiting for them as `stop` does."""
+        """Tell all threads to end. Unlike `stop`, this method does not wait for them."""
         with self._lock:
             self._stopped = True
             deliveries = [*self._deliveries]
@@ -383,9 +386,9 @@ class SharedInformer:
     def catch_up(self) -> None:
         """Make the cache at least as new as the server is now, even if a watch has gone silent. Does not block.
 
-        Until the cache has caught up, `is_current` returns False and `wait_for_sync` blocks. The informer compares the
-        cache with a metadata-only list, and opens new watches. It lists the full objects again only if the cache is out
-        of date and a watch cannot deliver the missing changes.
+        Until the cache has caught up, `is_current` returns False and `wait_for_sync` blocks. The informer fetches only
+        the metadata of the objects, compares it with the cache, and opens new watches. It lists the full objects again
+        only if the cache is out of date and a watch cannot deliver the missing changes.
         """
         with self._lock:
             self._behind_since = time.monotonic()
@@ -394,16 +397,17 @@ class SharedInformer:
     def confirm(self) -> bool:
         """Wait until the cache is at least as new as the server is now. Return False if that cannot be confirmed.
 
-        Unlike `catch_up`, this method does not delay readers of the cache and does not interrupt any watch. It compares
-        the cache with a metadata-only list. If changes are missing, it waits for as long as the watch keeps delivering
-        events. If the result is False, the watch may have gone silent, so call `catch_up`.
+        Unlike `catch_up`, this method does not delay readers of the cache and does not interrupt any watch. It lists
+        only the metadata of the objects and compares it with the cache. If the cache lacks some changes, the method
+        waits for them as long as the watch keeps delivering events. If the result is False, the watch's connection
+        might be dead, so call `catch_up` to replace the watch.
 
         :raises RequestError: the metadata-only list failed
         :raises InformerStopped: the informer was stopped
         """
         for namespace, reflector in self._reflectors.items():
             if (failure := reflector.failure) is not None and failure.kind.is_permanent:
-                continue  # catching up cannot help a source that fails permanently, as when the kind is not served
+                continue  # `catch_up` could not fix a permanent failure, such as a kind that is not served
             if not (self.is_current(namespace) and self._confirm_source(reflector, self._sinks[namespace])):
                 return False
         return True
@@ -411,11 +415,11 @@ class SharedInformer:
     def _confirm_source(self, reflector: Reflector, sink: QueueSink) -> bool:
         before = sink.version
         versions, version = reflector.list_versions() or ({}, "")
-        # If the list is older than the cache, etcd may have been restored from a backup.
+        # A list that is older than the cache confirms nothing: etcd might have been restored from a backup.
         if not is_numeric_version(version) or is_older(version, before):
             return False
-        # A watch delivers changes in order. So once it has reached the highest version of any listed object, only
-        # deletions can still be missing.
+        # A watch delivers changes in order. Once it has reached the highest resourceVersion of any listed object, it
+        # has delivered the listed state of every object. Only deletions can still be missing.
         newest = max((each for _, each in versions.values()), key=lambda each: (len(each), each), default=before)
         deleted: list[Object] | None = None
 
@@ -449,7 +453,7 @@ class SharedInformer:
     # ---- waiting
 
     def has_synced(self, namespace: str | None = None) -> bool:
-        """Return whether the first list is in the cache and queued for the handlers.
+        """Return whether the objects of the informer's first list are in the cache and queued for the handlers.
 
         See also `Registration.has_synced`.
 
@@ -476,10 +480,10 @@ class SharedInformer:
         is logged every ten seconds.
 
         :param timeout: seconds to wait in total; None for no limit
-        :param fail_fast: give up on an error that someone has to fix: 401, 403, an unknown kind, or a namespace for a
-            cluster-scoped kind
+        :param fail_fast: give up on an error that someone has to fix: a 401, a 403, an unknown kind, or a namespace
+            that was given for a cluster-scoped kind
         :raises SyncTimeout: the time ran out; the message includes the current error and how long it has lasted
-        :raises SyncError: the informer was stopped, or `fail_fast` is set and one of its errors occurred
+        :raises SyncError: the informer was stopped, or `fail_fast` is set and an error that it covers occurred
         """
         deadline = Deadline(timeout, self._clock)
 
@@ -507,9 +511,10 @@ class SharedInformer:
     def wait_for(self, obj: ObjectLike, timeout: float | None = None) -> None:
         """Wait until the cache reflects a write that returned `obj` (read your writes).
 
-        The wait ends when the cache has the object with the same uid, at the version of `obj` or a newer version. It
-        also ends when the cache has received all changes up to that version, because the object may have been deleted
-        since, or may not match the informer's selectors. Versions that are not numbers are only compared for equality.
+        The wait ends when the cache has the object with the same uid, at the version of `obj` or a newer version. But
+        the object might never appear, because it was deleted again or does not match the informer's selectors. So the
+        wait also ends when the cache has received all changes up to the version of `obj`. Versions that are not numbers
+        are only compared for equality.
 
         :param obj: the server's response to the write, as an `Object`, a model or a dict
         :param timeout: seconds to wait in total; None for no limit
@@ -527,8 +532,8 @@ class SharedInformer:
             cached = self._indexer.get(key)
             if cached is not None and cached.uid == uid and has_reached(cached.resource_version, version):
                 return True
-            # Read the version before checking the queue. All changes up to that version are already queued, so an empty
-            # queue then proves that they are in the cache.
+            # `sink.version` is the version up to which all changes have been queued. Read it before checking the queue,
+            # so that an empty queue proves that those changes are in the cache.
             passed = sink.version
             return has_reached(passed, version) and not len(self._fifo)
 
@@ -559,13 +564,13 @@ class SharedInformer:
         self._wait(gone, timeout, f"the deletion of {key}")
 
     def has_listed_since(self, moment: float, namespace: str = "") -> bool:
-        """Return whether the cache reflects a consistent list that was requested after `moment`.
+        """Return whether the cache reflects a list of the server's latest state that was requested after `moment`.
 
         If so, there is no point in waiting for a write that was made before `moment`. Either the cache already reflects
         the write, or the server has lost the write because etcd was restored from a backup.
 
         :param moment: a result of `time.monotonic`
-        :param namespace: selects the source, if the informer has one per namespace
+        :param namespace: the namespace to check, if the informer lists each namespace separately
         """
         reflector = self._reflectors.get(None) or self._reflectors.get(namespace)
         return reflector is not None and reflector.listed_as_of > moment and not len(self._fifo)
@@ -599,7 +604,8 @@ class SharedInformer:
         return sink
 
     def _permanent_failure(self) -> str:
-        # Ignore sources that have been listed and are not catching up: they will sync even if their watch fails.
+        # Skip a reflector that has completed its list and has no `catch_up` in progress. Its objects will reach the
+        # cache even if its watch fails.
         failures = [each.failure for name, each in self._reflectors.items() if not each.listed or name in self._behind]
         permanent = [failure for failure in failures if failure is not None and failure.kind.is_permanent]
         handled = FailureKind.SCOPE if self._cluster_source is not None else None
@@ -667,11 +673,11 @@ class SharedInformer:
 
     def _on_source_change(self, namespace: str | None) -> None:
         sink, reflector = self._sinks.get(namespace), self._reflectors.get(namespace)
-        if sink is None or reflector is None:  # the calling reflector was replaced by the one for `cluster_source`
+        if sink is None or reflector is None:  # the caller is a per-namespace reflector that `cluster_source` replaced
             return
         if reflector.failure is not None and reflector.failure.kind is FailureKind.SCOPE:
             self._use_cluster_source()
-        # Everything up to the reflector's version has been queued by now.
+        # The reflector calls this method only after it has queued all changes up to its resourceVersion.
         sink.version = reflector.resource_version
         self._check_synced()
         self._changed.notify()
@@ -699,7 +705,7 @@ class SharedInformer:
         self._index_errors[name] = self._index_errors.get(name, 0) + 1
         self._last_index_error = f"{name} for {key}: {describe_exception(error)}"
 
-    # ---- the processing thread
+    # ---- the processing thread, which applies the queued changes to the cache and passes events to the handlers
 
     def _drain(self) -> None:
         while True:
@@ -728,15 +734,17 @@ class SharedInformer:
                     delivery.offer(shared)
 
     def _check_gaps(self) -> None:
-        """Notify the handlers of a gap, once the cache reflects a new list or the queue has dropped deltas.
+        """Tell the handlers that they may have missed changes, if a new list was applied or the queue dropped deltas.
 
-        If a list was requested after the last `catch_up`, also record that its source has caught up.
+        Also record that `catch_up` has completed for each namespace whose list was requested after the `catch_up` call.
         """
         reflectors = self._reflectors.items()
         listed = {namespace: each.listed_as_of for namespace, each in reflectors if each.listed_as_of > -math.inf}
         gap = listed, self._fifo.overflows
+        # `gap` was read before the queue is checked here. So an empty queue proves that the lists in `gap` have been
+        # applied to the cache.
         if (gap == self._last_gap and not self._behind) or len(self._fifo):
-            return  # `gap` is read before the queue, so an empty queue proves that those changes are in the cache
+            return
         with self._lock:
             if gap != self._last_gap:
                 self._last_gap = gap
@@ -750,7 +758,8 @@ class SharedInformer:
             return
         if not self._fifo.has_synced():
             listed = [namespace for namespace, sink in self._sinks.items() if namespace and sink.listed]
-            # `listed` is read before the queue is checked, so an empty queue proves that those lists are in the cache.
+            # `listed` is computed before the queue is checked. So an empty queue proves that the objects of those
+            # namespaces are in the cache.
             if listed and not len(self._fifo):
                 self._synced_namespaces.update(listed)
             return
@@ -795,8 +804,9 @@ def _check_resync(resync: float) -> float:
 def _with_compression(transform: Transform) -> Transform:
     """Return a transform whose results are compressed.
 
-    The transformed objects get their own compression dictionary, for two reasons. They may not resemble the original
-    objects. And the dictionary must not retain data that the transform removes, such as the data of Secrets.
+    The transformed objects get their own compression dictionary, for two reasons. First, they might not resemble the
+    original objects. Second, a dictionary built from the original objects would retain data that the transform removes,
+    such as the data of Secrets.
     """
     compress = Compression().for_kind("transformed")
 

@@ -22,10 +22,10 @@ class Sink(Protocol):
 
     A sink may also define these optional methods:
 
-    - `extend(changes)` receives several `Delta` objects at once. If it raises, it must not have applied any of them.
+    - `extend(changes)` receives several `Delta` objects at once. If it raises, it must leave the sink unchanged.
     - `resync()` is called periodically if the reflector has a resync period.
-    - `versions()` returns the `Versions` of the sink's objects. With this method, `Reflector.catch_up` can often avoid
-      a full list.
+    - `versions()` returns the uid and resourceVersion of each object in the sink. If the sink has this method,
+      `Reflector.catch_up` can often avoid a full list.
     """
 
     def add(self, obj: Object) -> None:
@@ -78,10 +78,10 @@ def runs(events: Iterable[WatchEvent], plain: Callable[[], bool]) -> Iterator[li
 
 
 class QueueSink:
-    """Adds the objects of one reflector to the queue, and remembers the version up to which all changes are queued.
+    """Adds the objects of one reflector to an informer's queue, and remembers up to which version changes are queued.
 
-    If `namespace` is given, the reflector is one of several that feed the queue, one per namespace. An object from any
-    other namespace then raises ValueError.
+    Pass `namespace` if the queue is fed by several reflectors, one per namespace. The sink then raises ValueError for
+    an object from any other namespace.
     """
 
     def __init__(self, fifo: DeltaFIFO, namespace: str | None) -> None:
@@ -138,6 +138,7 @@ class QueueSink:
         if self.covers(key):
             return
         if not key.namespace:
-            # For a cluster-scoped kind, each namespace's source would list all objects, and deletions would be missed.
+            # A cluster-scoped kind cannot be watched per namespace. Each namespace's reflector would list all objects,
+            # but would look for deleted objects only in its own namespace, and so would miss deletions.
             raise ValueError(f"{key} is cluster-scoped: create the informer with namespace=None")
         raise ValueError(f"the source for namespace {self._namespace} returned {key}")

@@ -19,10 +19,10 @@ class ReflectorStatus:
     `state` is "new", "listing", "streaming" (receiving the list on a watch), "watching", "waiting" (before a retry)
     or "stopped". `connected_age` is the time since the current watch was opened, or None if no watch is open.
 
-    `lag` is the time since the source last confirmed that the sink is up to date. A list, an event, a bookmark, and the
-    start or normal end of a watch all count as confirmation. With a healthy API server, the lag stays below about a
-    minute. If the server sends no bookmarks, the lag can reach the duration of a watch (ten minutes). The lag keeps
-    growing while the source is silent or unreachable.
+    `lag` is the time since the server last confirmed that the reflector's objects are up to date. A list, an event, a
+    bookmark, and the start or normal end of a watch all count as confirmation. With a healthy API server, the lag stays
+    below about a minute. If the server sends no bookmarks, the lag can reach the duration of a watch (ten minutes). The
+    lag keeps growing while the server is silent or unreachable.
 
     `failing_age` is how long requests have been failing, or None if the last request succeeded. `failure` is the type
     of the current failure, such as "refused", "connection", "forbidden" or "not found" (the kind is not served). It is
@@ -55,10 +55,11 @@ class ReflectorStatus:
 class InformerStatus:
     """A snapshot of an informer's status.
 
-    `state` is "new", "stopped", or the worst state among the informer's sources (see `ReflectorStatus.state`), where
-    "waiting" counts as the worst. `lag` is the highest lag among the sources, or None until every source has been
-    listed. `last_error` describes the current failures, or is "" if there are none. `time_travel` counts the watch
-    events that were dropped because they were not newer than the cached object.
+    `sources` has the status of each of the informer's reflectors. `state` is "new", "stopped", or the worst state among
+    the reflectors (see `ReflectorStatus.state`), where "waiting" counts as the worst. `lag` is the highest lag among
+    the reflectors, or None until every reflector has completed a list. `last_error` describes the current failures, or
+    is "" if there are none. `time_travel` counts the watch events that were dropped because they were not newer than
+    the cached object.
 
     `unreadable` counts items and events that could not be decoded or whose transform failed, and `last_unreadable`
     describes the last one. `index_errors` counts the exceptions of each index function, and `last_index_error`
@@ -97,7 +98,10 @@ _REPEAT_LOG = 60.0
 
 
 class ReflectorCounters:
-    """The counters and last errors of a reflector. Its request thread writes them, and other threads may read them."""
+    """The counters and last errors of a reflector.
+
+    The thread that sends the reflector's requests writes the values, and other threads may read them.
+    """
 
     def __init__(self, name: str, log: logging.Logger) -> None:
         self.counts = dict.fromkeys(("lists", "watches", "events", "failures", "sink_errors", "unreadable"), 0)
@@ -109,22 +113,25 @@ class ReflectorCounters:
         self._logged = ("", 0.0)
 
     def record_unreadable(self, key: object | None) -> None:
-        """Record a list item that could not be decoded, with its key if that could be read."""
+        """Record a list item that could not be decoded. `key` is the item's key, or None if the key is unreadable."""
         self.counts["unreadable"] += 1
         self.last_unreadable = f"{key or 'an item with an unreadable key'} in a list"
 
     def unreadable_with(self, stream: WatchStream | None) -> tuple[int, str]:
-        """Return the number of unreadable items and a description of the last one, including the open `stream`."""
+        """Return how many items and events could not be decoded, and a description of the last one.
+
+        The result includes the events of `stream`, the watch that is currently open.
+        """
         if stream is None:
             return self.counts["unreadable"], self.last_unreadable
         return self.counts["unreadable"] + stream.unreadable, stream.last_unreadable or self.last_unreadable
 
     def record_stream(self, stream: WatchStream) -> None:
-        """Add the unreadable events of a stream that has ended to the totals."""
+        """Add the events that could not be decoded on a finished watch to the reflector's totals."""
         self.counts["unreadable"], self.last_unreadable = self.unreadable_with(stream)
 
     def record_sink_error(self, what: str, error: Exception) -> None:
-        """Record and log an exception that the sink raised."""
+        """Record and log an exception raised by the sink (the store or queue that the reflector fills)."""
         self.counts["sink_errors"] += 1
         self._log.error("%s: the sink raised an exception for %s", self._name, what, exc_info=error)
 

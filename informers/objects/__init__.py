@@ -1,6 +1,6 @@
 """Kubernetes objects: the immutable `Object`, read-only views of its fields, selectors, versions and timestamps.
 
-The other packages of this project may import the names below. Users import from `informers`.
+The other packages of this project may import the names below. Users of the library import from `informers` instead.
 """
 
 from informers.key import as_key

@@ -1,8 +1,8 @@
 """Facts that need no discovery request: the properties of the stable built-in kinds, and the plural of a kind.
 
 The table `built_in_kinds.txt` is derived from the discovery documents and storage strategies of Kubernetes.
-tests/kube/built_in_types.py generates it. Each line has an apiVersion, a kind, and one word for each property of
-that kind.
+The script tests/kube/built_in_types.py generates the table. Each line has an apiVersion, a kind, and one word for each
+property of that kind.
 """
 
 import re
@@ -13,7 +13,7 @@ TRAITS: Mapping[tuple[str, str], Sequence[str]] = {
     (api_version, kind): words
     for api_version, kind, *words in map(str.split, Path(__file__).with_suffix(".txt").read_text().splitlines())
 }
-"""The properties of the built-in kinds, such as "cluster" and "short_names=cm", by apiVersion and kind."""
+"""Maps (apiVersion, kind) to the properties of a built-in kind, such as "cluster" (its scope) and "short_names=cm"."""
 
 
 def plural_of(kind: str) -> str:

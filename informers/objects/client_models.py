@@ -14,8 +14,8 @@ import msgspec
 
 S = TypeVar("S")
 
-# The class name of a model contains the version and the kind, as in "V1Pod". It starts with the API group only if two
-# groups would otherwise use the same name, as in "EventsV1Event".
+# The class name of a model contains the version and the kind, as in "V1Pod". If two API groups would have the same
+# class name, the name also starts with the group, as in "EventsV1Event".
 _NAME = re.compile(r"([A-Za-z]*?)(V\d+(?:(?:alpha|beta)\d+)?)(\w+)")
 _KINDS_BY_GROUP = {
     "": (
@@ -69,10 +69,11 @@ def official_kind(name: str) -> tuple[str, str] | None:
 
 def model_builder(cls: type[S]) -> Callable[[dict[str, Any]], S] | None:
     """Return a function that creates an instance of `cls` from plain data, or None if `cls` is not a model class."""
-    # For the official client's models, use `from_dict`, which skips unknown fields. `model_validate` does not.
+    # The official client's models are created with `from_dict`, which skips unknown fields, unlike `model_validate`.
     if hasattr(cls, "openapi_types"):
         return getattr(cls, "from_dict", lambda data: _deserialize(cls, data))
-    # Other pydantic models are validated from JSON, because strict models accept strings for times and enums only then.
+    # Other pydantic models are validated from JSON instead of a dict. In a dict, a strict model would reject the
+    # strings that stand for times and enums.
     if validate := getattr(cls, "model_validate_json", None):
         return lambda data: validate(msgspec.json.encode(data))
     return None
@@ -86,7 +87,10 @@ class _Response:
 
 
 def _deserialize(cls: type[S], data: dict[str, Any]) -> S:
-    """Create an instance of a generated model class. Only the `ApiClient` of the same release can do that."""
+    """Create an instance of a model class of an official client older than release 37.
+
+    These classes cannot deserialize themselves, so this function uses the `ApiClient` of the installed release.
+    """
     from kubernetes.client import ApiClient, Configuration
 
     api_client: Any = ApiClient(Configuration())

@@ -51,7 +51,8 @@ class Codec:
         """
         if zstd is None:
             return None
-        # The content is cut off at a size limit. Sort by size, so that one large example cannot fill all of it.
+        # The dictionary's content is cut off at `_MOST_BYTES`. Put the smallest examples first, so that one large
+        # example cannot take up all the space.
         examples = sorted(examples, key=len)
         content = b"".join(examples[::2])[:_MOST_BYTES]
         # Half of the examples form the content of the dictionary. zstd uses the other half to gather statistics about
@@ -70,7 +71,7 @@ class Codec:
         return results
 
     def json(self, data: bytes) -> bytes:
-        """Return the original JSON of `data`, which is a result of `compress`."""
+        """Return the original JSON of `data`, which is one of the items that `compress` returned."""
         return data if is_json(data) else bytes(zstd.ZstdDecompressor(self._dictionary).decompress(data))
 
 

@@ -1,8 +1,9 @@
 """`Compression`: decides when the objects that the informers of one client receive are compressed.
 
 New objects are likely to be read soon by index functions, handlers and reconciles, so the newest megabyte of objects
-stays uncompressed. When a thread adds objects beyond that limit, the same thread compresses the oldest objects. This
-bounds the memory of uncompressed objects, no matter how many informers there are or how far they lag behind.
+stays uncompressed. When a thread adds objects beyond that limit, the same thread compresses the oldest objects. As a
+result, the memory used by uncompressed objects is bounded, no matter how many informers there are or how far they lag
+behind.
 
 An `Object` must never refer to a `Compression`, because that would create a reference cycle. The garbage collector
 does not track `Object` instances, so it could not free the cycle.
@@ -25,7 +26,8 @@ Compress = Callable[[Sequence[Object]], None]
 # How many bytes of the newest objects stay uncompressed. With a higher limit, objects would have left the CPU caches
 # by the time they are compressed, and compressing them would take longer.
 _NEWEST = 1 << 20
-# A kind is compressed once its objects take this many bytes. Below that, a dictionary is not worth its own memory.
+# The objects of a kind are compressed only after they add up to this many bytes. For less data, a zstd dictionary would
+# take too much memory compared with what it saves.
 _ENOUGH = 1 << 19
 _EXAMPLES = 16
 
@@ -45,7 +47,7 @@ class Compression:
         self._bytes = sum(size for _, _, size in self._newest)
 
     def for_kind(self, name: Hashable) -> Compress:
-        """Return the function that an informer calls with new objects.
+        """Return a function to which an informer passes its new objects, so that they are compressed later.
 
         Objects that are added under the same `name` share a zstd dictionary.
         """

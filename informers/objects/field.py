@@ -18,7 +18,8 @@ class FieldReader:
 
     def __init__(self, path: Sequence[str]) -> None:
         self.path = tuple(path)
-        # Many objects have the same value, such as the name of their node. To save memory, they share one result tuple.
+        # Many objects have the same value in the field, such as the name of their node. To save memory, `values`
+        # returns the same tuple for all of these objects.
         self._intern = lru_cache(_MOST_SHARED)(_tuple)
         type_: Any = str | list[str] | None
         for name in reversed(self.path):

@@ -1,4 +1,4 @@
-"""`StringInterner`: shares equal strings, such as the few namespaces of many objects, to save memory.
+"""`StringInterner`: saves memory by keeping one copy of a repeated string, such as the namespace of many objects.
 
 `sys.intern` is not used because it keeps strings forever on Python 3.12 and on free-threaded builds, and the number of
 different strings in user data is unlimited.
@@ -10,7 +10,7 @@ _MOST = 10_000
 
 
 class StringInterner(dict[str, str]):
-    """A dict in which ``interner[text]`` returns the first string that it has seen that is equal to `text`.
+    """A dict in which ``interner[text]`` returns a stored string equal to `text`, and stores `text` if there is none.
 
     The dict is cleared when it becomes too large. Thread-safe.
     """

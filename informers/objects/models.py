@@ -101,8 +101,8 @@ def _declared_kind(cls: type[Any]) -> tuple[str, str] | None:
         if base.__module__.startswith("kubernetes.client.") and "kind" in getattr(base, "attribute_map", ()):
             return official_kind(base.__name__)
         if base.__module__.startswith("lightkube.models.") and (set_kind := vars(base).get("__post_init__")):
-            # lightkube sets both values in `__post_init__`. Call it on a dummy, because a real instance would need
-            # values for all required fields.
+            # lightkube sets apiVersion and kind in `__post_init__`. Call that method on a dummy object, because
+            # creating a real instance would need values for all required fields.
             set_kind(instance := SimpleNamespace())
             return instance.apiVersion, instance.kind
     return None
@@ -121,7 +121,7 @@ def expect_field(obj: object, path: str) -> None:
     """Raise TypeError if `obj` is a model whose class lacks the field at `path`, such as "metadata.ownerReferences".
 
     When an object is decoded into a model, the fields that the class does not declare are dropped. Without this check,
-    a helper that reads such a field would wrongly conclude that the field is empty.
+    a helper that reads a dropped field would wrongly conclude that the field is empty.
     """
     section, _, name = path.partition(".")
     fields = None if isinstance(obj, Mapping) else getattr(obj, section, None)
@@ -145,7 +145,7 @@ def from_object(obj: Mapping[str, Any], cls: type[ModelT]) -> ModelT:
 def as_mapping(obj: object) -> Mapping[str, Any]:
     """Return an object as a mapping whose keys are the JSON field names.
 
-    An object that already is a mapping is returned without copying. Raises TypeError if `obj` is not an object.
+    If `obj` is already a mapping, it is returned without copying. Raises TypeError if it is not a mapping or a model.
     """
     if isinstance(obj, Mapping):
         return obj
@@ -189,14 +189,16 @@ def to_json(model: object) -> dict[str, Any]:
             fields[name] = format_micro_time(micros)
     if data.get("status") == {} and _omits_empty_status(cast(Any, type(model))):
         del data["status"]
-    data.pop("api_version", None)  # in a dataclass, a type annotation turns this class attribute into a field
+    # If a dataclass annotates its class attribute `api_version`, the attribute becomes a field and is encoded.
+    data.pop("api_version", None)
     return data | {"apiVersion": data.get("apiVersion") or api_version, "kind": data.get("kind") or kind}
 
 
 def _omits_empty_status(cls: type[Any]) -> bool:
     """Return whether `cls` is a struct with `omit_defaults` whose status field has a default factory.
 
-    msgspec does not recognize a status from such a factory as the default, so it encodes the empty status anyway.
+    For such a class, msgspec does not recognize the empty status from the factory as the default value, and encodes it
+    despite `omit_defaults`.
     """
     return (
         issubclass(cls, msgspec.Struct)
@@ -228,7 +230,7 @@ _encode = msgspec.json.Encoder(enc_hook=_encode_foreign).encode
 
 
 def _omit_none(value: Any, data: Any) -> None:
-    """Remove the struct and dataclass fields that are None from `data`, which is the decoded JSON of `value`."""
+    """Remove from `data` the fields that are None in a struct or dataclass. `data` is the decoded JSON of `value`."""
     if isinstance(data, list) and isinstance(value, list | tuple):
         for item, encoded in zip(value, data, strict=True):
             _omit_none(item, encoded)

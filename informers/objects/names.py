@@ -1,7 +1,7 @@
 """Validates namespaces and object names, for both the library and the command line. All functions here are pure.
 
 An API server reports no error when a client lists an invalid namespace. The list is simply empty, and a cache syncs
-without any objects. So this module rejects a namespace that cannot exist before it is used.
+without any objects. To expose such a mistake, this module rejects an invalid namespace name before it is used.
 """
 
 from __future__ import annotations

@@ -2,9 +2,9 @@
 
 Most objects in a cache are never read, so an object stores only its JSON, its key, its uid and its resourceVersion.
 Everything else is decoded when it is first accessed. Decoded fields are not kept in the object but in a `FieldCache`,
-a bounded cache that many objects share. Instances are msgspec structs that the garbage collector does not track,
-because they cannot be part of a reference cycle. Informers compress the JSON of the objects in their caches.
-Compression does not change the values that an object returns.
+a bounded cache that many objects share. `Object` instances are msgspec structs. They cannot be part of a reference
+cycle, so they are exempt from tracking by the garbage collector. Informers compress the JSON of the objects in their
+caches. Compression does not change the values that an object returns.
 
 `informers/rest/decoder.py` creates objects from list and watch responses. `Object.from_dict` and `from_bytes` create
 a single object.
@@ -32,7 +32,8 @@ from informers.support.arguments import expect
 
 S = TypeVar("S")
 
-# What msgspec raises for invalid JSON, a value of the wrong type, invalid UTF-8, and JSON that is nested too deeply.
+# The exceptions that msgspec raises for invalid JSON, a value of the wrong type, invalid UTF-8, and JSON that is nested
+# too deeply.
 BROKEN = (msgspec.MsgspecError, UnicodeDecodeError, RecursionError)
 
 _OVERHEAD = 500  # bytes that an object takes besides its JSON
@@ -66,11 +67,12 @@ class _ObjectMeta(msgspec.StructMeta, ABCMeta):
 class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=True, gc=False, eq=False):
     """An immutable Kubernetes object: a read-only mapping of its fields. Can be shared between threads.
 
-    ``obj["spec"]`` decodes that field into read-only views (see `views`), which are kept in a bounded cache. `to_dict`
-    and `decode` always return new values.
+    ``obj["spec"]`` decodes the spec and returns it as a read-only view (see `views`). Decoded fields are kept in a
+    bounded cache. `to_dict` and `decode` always return new values.
 
-    An object is equal to any mapping with the same content. It can be hashed, pickled and copied. Properties raise
-    MalformedObjectError, naming the object, if a field does not have the type that the API defines.
+    An object is equal to any mapping with the same content. Objects can be hashed, pickled and copied. If a field does
+    not have the type that the API defines, the property that reads it raises a MalformedObjectError that names the
+    object.
 
     >>> pod = Object.from_dict({"metadata": {"name": "a"}, "spec": {"nodeName": "edge-1"}})
     >>> draft = pod.to_dict()
@@ -97,13 +99,14 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         managed_fields: bool = False,
         source: ObjectSource | None = None,
     ) -> Object:
-        """Create an object from a mapping, which is copied. Dates and other types are encoded as msgspec does.
+        """Create an object from a copy of a mapping. Values that JSON lacks, such as dates, are encoded by msgspec.
 
         :param d: a manifest with ``metadata``. It needs no name, because the server may generate one.
         :param api_version: the apiVersion to use if the manifest has none
         :param kind: the kind to use if the manifest has none
         :param managed_fields: keep metadata.managedFields
-        :param source: the `source` of another object, whose kind and cache of decoded fields the new object will share
+        :param source: the `source` attribute of another object. The new object then shares that object's default kind
+            and its cache of decoded fields
         :raises MalformedObjectError: the manifest has no metadata or is invalid
         """
         if isinstance(d, Object):
@@ -131,7 +134,8 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
         :param api_version: the apiVersion to use if the manifest has none
         :param kind: the kind to use if the manifest has none
         :param managed_fields: keep metadata.managedFields
-        :param source: the `source` of another object, whose kind and cache of decoded fields the new object will share
+        :param source: the `source` attribute of another object. The new object then shares that object's default kind
+            and its cache of decoded fields
         :raises MalformedObjectError: the manifest has no metadata or is invalid
         """
         if source is None:
@@ -234,7 +238,7 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
     def raw(self) -> bytes:
         """The JSON as it was received, by default without managedFields."""
         data = self._data
-        # Compressed data implies that the source has a codec, because that codec compressed it.
+        # `source.codec` cannot be None if the data is compressed, because the data was compressed with that codec.
         return data if is_json(data) else self.source.codec.json(data)  # type: ignore[union-attr]
 
     def to_dict(self) -> dict[str, Any]:
@@ -289,9 +293,10 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
             return self.source.kind == "Secret"
 
     def _json_with_kind(self) -> bytes:
-        """Return the JSON with the source's apiVersion and kind inserted at the front.
+        """Return the JSON with the default apiVersion and kind from `self.source` inserted at the front.
 
-        If the JSON already has these fields, its own values take precedence, because they come later.
+        If the JSON already has these fields, the result has them twice. A decoder uses the last occurrence, so the
+        object's own values take precedence over the defaults.
         """
         defaults = self.source.defaults()
         return _encode(defaults)[:-1] + b"," + self.raw[1:] if defaults else self.raw
@@ -395,7 +400,10 @@ class Object(msgspec.Struct, Mapping[str, Any], metaclass=_ObjectMeta, frozen=Tr
 
 
 def _ignores_kind(struct: Any) -> bool:
-    """Return whether a struct has no kind, apiVersion or tag field, so that its JSON needs no kind or apiVersion."""
+    """Return whether a struct class can be decoded from JSON that lacks kind and apiVersion, with the same result.
+
+    This is the case if the class has no kind field, no apiVersion field and no msgspec tag field.
+    """
     names = struct.__struct_encode_fields__
     return not ("kind" in names or "apiVersion" in names or struct.__struct_config__.tag_field)
 
@@ -420,7 +428,7 @@ decode_identity = msgspec.json.Decoder(_Identity).decode
 def encode_compactly(value: Any) -> bytes:
     """Encode a value as JSON that will be stored for a long time.
 
-    The result is copied, because the bytes object that msgspec returns may occupy 1.5 times its length in memory.
+    The bytes object that msgspec returns may occupy 1.5 times its length in memory, so an exact-size copy is returned.
     """
     return memoryview(_encode(value)).tobytes()
 
@@ -430,9 +438,9 @@ def build(
 ) -> Object:
     """Create an object from its undecoded fields. The caller must not use `fields` afterwards.
 
-    Unless `managed_fields` is set, metadata.managedFields is removed. That requires splitting the metadata into its
-    fields, which costs a copy of the JSON. `drop_kind` removes kind and apiVersion from the JSON. It is meant for
-    PartialObjectMetadata responses, in which these fields do not name the object's real kind.
+    Unless `managed_fields` is set, metadata.managedFields is removed. To remove it, the metadata must be split into its
+    fields, which costs a copy of the JSON. `drop_kind` removes kind and apiVersion from the JSON. That option is meant
+    for PartialObjectMetadata responses, in which kind and apiVersion do not name the object's real kind.
 
     Raises KeyError if there is no metadata, and msgspec.MsgspecError if the metadata cannot be decoded.
     """
@@ -454,18 +462,20 @@ def build(
 
 
 def share_key(obj: Object, old: Object) -> None:
-    """Make `obj` use the same key instance as `old`, the object that it replaces, to save memory.
+    """Save memory by making `obj` share the key instance of `old`, the object that `obj` replaces in a cache.
 
-    A dict keeps its original key when a value is replaced, so there would otherwise be two copies of the key.
+    A dict keeps its original key instance when a value is replaced. Without sharing, the dict and `obj` would each hold
+    their own copy of the key.
     """
     if obj.key == old.key:
         force_setattr(obj, "key", old.key)
 
 
 def compress(objects: Sequence[Object], codec: Codec) -> None:
-    """Compress objects in place, where that makes them smaller. Other threads may read them meanwhile.
+    """Compress in place each object that shrinks when compressed. Other threads may read the objects meanwhile.
 
-    Each object is compressed with the codec of its source. A source that has no codec yet adopts `codec`.
+    Each object is compressed with `obj.source.codec`, the codec that it shares with the other objects of its resource.
+    If that codec is not set yet, it is set to `codec`.
     """
     for source, group in groupby(objects, attrgetter("source")):
         due = [*group]

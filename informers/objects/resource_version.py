@@ -17,7 +17,8 @@ def is_numeric_version(version: str) -> bool:
 
 
 def _order(version: str) -> tuple[int, str]:
-    # Versions are compared as text, because int() rejects numbers with thousands of digits, which a server could send.
+    # Versions are compared by length and then as text. A server could send a number with thousands of digits, which
+    # int() would reject.
     digits = version.lstrip("0")
     return len(digits), digits
 

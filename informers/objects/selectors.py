@@ -73,7 +73,7 @@ def _integer(text: str) -> int | None:
 
 @dataclass(frozen=True, slots=True)
 class LabelRequirement:
-    """One condition on one label. Created by `LabelSelector`, which validates it."""
+    """One condition on one label. `LabelSelector` validates the condition before it creates this object."""
 
     key: str
     operator: LabelOperator
@@ -233,8 +233,8 @@ class LabelSelector:
         if self.impossible:
             return False
         labels = labels or {}
-        # Reject a whole object. It is a mapping too, so its fields would be mistaken for labels, and it would match
-        # every negative selector such as "tier!=db".
+        # Reject a whole `Object` that was passed instead of its labels. An `Object` is a mapping too, so its fields
+        # would be mistaken for labels, and it would match every negative selector such as "tier!=db".
         expect(not isinstance(labels, Object), "labels", "the labels of an object, not the object", labels)
         return all(requirement.matches(labels) for requirement in self.requirements)
 
@@ -418,12 +418,13 @@ class FieldSelector:
         return ",".join(map(str, self.requirements))
 
 
-Labels: TypeAlias = LabelSelector | str | Mapping[str, Any] | Any | None  # `Any` is for models, which share no base
+# The union includes `Any` to allow models, which have no common base class.
+Labels: TypeAlias = LabelSelector | str | Mapping[str, Any] | Any | None
 Fields: TypeAlias = FieldSelector | str | None
 
 
 def split_path(path: str) -> tuple[str, ...]:
-    """Split a path such as "spec.nodeName" into field names. Raises ValueError if no field could match the path."""
+    """Split a path such as "spec.nodeName" into field names. Raises ValueError if the path is malformed."""
     names = tuple(path.split("."))
     if not all(names) or "[" in path or "/" in names[0]:
         raise ValueError(f'path: expected names joined by dots, such as "spec.size", got {path!r}')

@@ -13,8 +13,8 @@ from workqueue.fork import after_fork
 
 decode_fields = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 
-# The number of objects is limited too, because the decoded metadata of a small object takes several times as much
-# memory as its JSON.
+# A `FieldCache` limits the number of objects as well as the size of their JSON, because the decoded metadata of a small
+# object takes several times as much memory as its JSON.
 _MAX_OBJECTS = 256
 
 
@@ -26,7 +26,7 @@ class FieldCache:
 
     The key of an entry is the `id` of the object's bytes, which are plain or compressed JSON. The entry keeps a
     reference to these bytes, so that Python cannot reuse the `id` while the entry exists. The cache evicts the oldest
-    entry, not the least recently used one. A cache hit therefore changes nothing and needs no lock.
+    entry, not the least recently used one. A cache hit does not have to record the use, so it needs no lock.
     """
 
     __slots__ = ("__weakref__", "_bytes", "_entries", "_lock", "_max_bytes")
@@ -70,8 +70,8 @@ class ObjectSource:
     """Data shared by all objects of one resource.
 
     `api_version` and `kind` are the defaults for objects whose JSON lacks these fields. `codec` decompresses the
-    objects that are compressed. It is None until the first object is compressed. After that it never changes, because
-    existing objects need it to be read.
+    objects that are compressed. The codec is None until the first object is compressed. After that, the codec never
+    changes, because the objects that it has compressed cannot be read with any other codec.
     """
 
     __slots__ = ("__weakref__", "_lock", "api_version", "cache", "codec", "kind")

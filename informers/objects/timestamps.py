@@ -20,7 +20,7 @@ _RFC3339 = re.compile(r"(\d{4}-\d\d-\d\d)[Tt](\d\d:\d\d:\d\d)(?:\.(\d+))?([Zz]|[
 
 @checked
 def rfc3339(seconds: float) -> str:
-    """Format a time as the API does (``metav1.Time``): UTC, whole seconds.
+    """Format a time as the API formats a ``metav1.Time``, which is in UTC and has whole seconds.
 
     :param seconds: Unix time, as from `time.time()`
     """

@@ -1,4 +1,4 @@
-"""Pure three-way merges that restore the fields that a model dropped, before the model is written to the server.
+"""Three-way merges that restore the fields that a model has dropped, before it is written back. All functions are pure.
 
 A model class may be older than the server, or may declare only a few fields. Decoding an object into such a class drops
 all other fields, which this module calls unknown fields. Writing the model back without a merge would delete them on
@@ -16,7 +16,7 @@ _LIST_KEYS = _NAMES | {"containerPort", "devicePath", "mountPath", "port"}
 
 
 def keep_unknown_fields(stored: Any, before: Any, after: Any, path: str = "") -> Any:
-    """Return `after` plus the unknown fields, which are the fields that `stored` has and `before` lacks.
+    """Return `after` plus the unknown fields, which are in `stored` but not in `before` because the model dropped them.
 
     A value that is the same in `before` and `after` is taken from `stored`, so it keeps the server's formatting.
 
@@ -28,7 +28,8 @@ def keep_unknown_fields(stored: Any, before: Any, after: Any, path: str = "") ->
     :param before: `stored` after it was decoded into a model and encoded again
     :param after: the JSON of the changed model
     :param path: the path of these values within the object, for the error message
-    :raises ValueError: a list item has unknown fields, and it cannot be determined whether it was changed or removed
+    :raises ValueError: a list item with unknown fields has no recognizable counterpart in `after`, so it is unclear
+        whether the item was changed or removed
     """
     match stored, before, after:
         case dict(), dict(), dict():
@@ -44,7 +45,8 @@ def keep_unknown_fields(stored: Any, before: Any, after: Any, path: str = "") ->
 def apply_changes(stored: Any, before: Any, after: Any, path: str = "") -> Any:
     """Return `stored` with the changes between `before` and `after` applied to it.
 
-    Unlike `keep_unknown_fields`, this function does not add the default values of the model to the result.
+    The arguments are the same as for `keep_unknown_fields`. Unlike that function, this one does not add the default
+    values of the model to the result.
 
     >>> apply_changes({"new": 1}, {"replicas": 1}, {"replicas": 1, "paused": True})
     {'new': 1, 'paused': True}
@@ -95,7 +97,7 @@ def _merge_items(
 def match_items(before: list[Any], after: list[Any]) -> dict[int, int]:
     """Match the items of two versions of a list, and return a mapping from index in `after` to index in `before`.
 
-    Items that are new or cannot be recognized are left out.
+    An item of `after` is left out if it is new, or if its counterpart in `before` cannot be identified.
     """
     origins: dict[int, int] = {}
     olds, news = dict(enumerate(before)), dict(enumerate(after))
@@ -128,9 +130,10 @@ def _identifies(key: str, items: list[Any]) -> bool:
 
 
 def _most_similar(item: Any, candidates: dict[int, Any], keys: list[str]) -> int | None:
-    """Return the index of the candidate that has the same value as `item` for the largest number of `keys`.
+    """Return the index of the candidate that agrees with `item` in the most fields.
 
-    If `keys` is empty, all fields of `item` are compared. Return None if there is a tie or if no value matches.
+    Only the fields named in `keys` are compared, or all fields of `item` if `keys` is empty. Return None if there is a
+    tie or if no value matches.
     """
     scores = {
         index: sum(key in item and key in other and item[key] == other[key] for key in keys or item)

@@ -13,7 +13,7 @@ from typing import Any, TypeVar, overload
 Json = dict[str, Any]
 """A decoded JSON object."""
 JsonView = Mapping[str, Any]
-"""A JSON object that is only read: a dict, an `Object` or a `MappingView`."""
+"""A JSON object that is used only for reading: a dict, an `Object` or a `MappingView`."""
 
 V = TypeVar("V")
 
@@ -21,7 +21,7 @@ V = TypeVar("V")
 def view(value: Any) -> Any:
     """Wrap a decoded dict or list in a view, and return any other value unchanged.
 
-    The value is not copied, so the caller must not use it directly afterwards.
+    The view does not copy `value`, so afterwards the caller must access `value` only through the view.
     """
     kind = type(value)
     if kind is dict:
@@ -32,7 +32,7 @@ def view(value: Any) -> Any:
 
 
 def thaw(value: Any) -> Any:
-    """Return a deep copy that consists of dicts, lists and scalars, and can be changed.
+    """Return a mutable deep copy of `value` that consists of dicts, lists and scalars.
 
     :param value: a view, or a mapping or sequence that contains views
     """

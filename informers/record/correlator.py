@@ -3,9 +3,10 @@
 The rules are the same as in client-go's event correlator:
 
 - An event that is identical to an earlier event increments the count of the earlier event.
-- Events that differ only in their message form a group. When a group reaches ten different messages with no pause
-  longer than ten minutes, its further events are merged into one event, marked "(combined from similar events)".
-- Each source may write a burst of 25 events per object and event type, and after that one event every five minutes.
+- Events that differ only in their message form a group. Once a group has ten different messages, its further events
+  are merged into one event, marked "(combined from similar events)". A group starts over after more than ten minutes
+  without an event.
+- Each component may write a burst of 25 events per object and event type, and after that one event every five minutes.
 
 All state is kept in LRU caches of 4096 entries, so memory use is bounded. The caller passes in the time, both as `now`
 in monotonic seconds and as the timestamp to write.
@@ -54,7 +55,7 @@ class EventRecord:
 
 @dataclass(frozen=True, slots=True)
 class Write:
-    """An event to write. `patch` is None for a new event, and otherwise the patch for the existing event `name`.
+    """A request to write an event. `patch` is None for a new event; otherwise it updates the existing event `name`.
 
     `body` always holds the whole event, so that the event can be created again if it no longer exists on the server.
     """
@@ -97,7 +98,9 @@ class Correlator:
         self._buckets: LRUCache[tuple[object, ...], _Bucket] = LRUCache(memory)
 
     def correlate(self, event: EventRecord, *, now: float, stamp: str, suffix: str) -> Write | None:
-        """Return what to write for `event`, or None if its source is rate limited for this object and type.
+        """Return what to write for `event`, or None if the event is dropped by the rate limit.
+
+        The rate limit applies to each combination of component, involved object and event type.
 
         `stamp` is the current time in the API's format; `suffix` makes the name of a new event unique.
         """
@@ -145,7 +148,8 @@ class Correlator:
 def involved_object(obj: Mapping[str, Any]) -> tuple[tuple[str, str], ...]:
     """Return the fields of `involvedObject` for an object.
 
-    `obj` is an `informers.Object` or a dict with apiVersion, kind and metadata. Raises ValueError without kind or name.
+    `obj` is an `informers.Object` or a dict with apiVersion, kind and metadata. Raises ValueError if `obj` has no kind
+    or no name.
     """
     metadata = obj.get("metadata") or {}
     fields = {
@@ -157,7 +161,8 @@ def involved_object(obj: Mapping[str, Any]) -> tuple[tuple[str, str], ...]:
     }
     if not fields["name"] or not fields["kind"]:
         raise ValueError(f"obj: expected an object with a kind and a metadata.name, got {brief_repr(obj)}")
-    # The resourceVersion is left out, because the events of an object that keeps changing would never be grouped.
+    # The resourceVersion is left out. Events are grouped by these fields, so with a resourceVersion, the events of an
+    # object that keeps changing would never be grouped.
     return tuple(sorted((k, str(v)) for k, v in fields.items() if v))
 
 

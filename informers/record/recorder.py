@@ -44,7 +44,7 @@ class EventRecorder:
 
     Get a recorder from `EventBroadcaster.recorder`, or from the ``recorder`` method of a manager.
 
-    :param component: the source of the events
+    :param component: the name of the program or controller that reports the events
     :param submit: called with each event; must not block
     """
 
@@ -81,10 +81,10 @@ class EventBroadcaster:
     the queued events. A broadcaster cannot be restarted. It needs permission to create and patch ``events`` in the core
     group.
 
-    As in client-go, a repeated event increments the count of the existing event. From the tenth similar event within
-    ten minutes on, similar events are combined into one event. A component may write a burst of 25 events per object
-    and event type, and after that one event every five minutes. A write is attempted up to 12 times. Failures are
-    logged, and never raised.
+    As in client-go, a repeated event increments the count of the existing event. Events that differ only in their
+    message count as similar. After nine similar events within ten minutes, further similar events are combined into one
+    event. A component may write a burst of 25 events per object and event type, and after that one event every five
+    minutes. A write is attempted up to 12 times. Failures are logged, and never raised.
 
     >>> from pysedna.testing import FakeClient
     >>> client = FakeClient({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "shop", "name": "a"}})
@@ -141,7 +141,8 @@ class EventBroadcaster:
     def recorder(self, component: str) -> EventRecorder:
         """Return a recorder whose events this broadcaster writes. Events that are recorded before `start` are queued.
 
-        :param component: the source of the events, which ``kubectl describe`` shows in the column "From"
+        :param component: the name of the program or controller that reports the events. ``kubectl describe`` shows the
+            name in the column "From".
         """
         return EventRecorder(component, self._submit)
 

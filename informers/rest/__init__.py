@@ -1,6 +1,6 @@
 """The REST client: resources, discovery, decoding, watch streams.
 
-The other packages of this project may import the names below. Users import from `informers`.
+The other packages of this project may import the names below. Users of the library import from `informers` instead.
 """
 
 from informers.rest.client import ClientOptions, wrap_new_clients

@@ -1,7 +1,7 @@
 """`Client`: access to one API server.
 
-The client works with any `Backend`. The same client, resources and argument checks are therefore used both over HTTP
-and with the in-memory store of `pysedna.testing.FakeClient`.
+The client leaves the execution of requests to a `Backend`. Because the backend can be exchanged, the same client,
+resources and argument checks are used both over HTTP and with the in-memory store of `pysedna.testing.FakeClient`.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ OnRequest = Callable[[RequestTrace], None]
 _PODS = ResourceInfo("v1", "Pod", "pods", subresources=frozenset({"exec", "log"}))
 _WRONG_CONTAINER = ("is not valid for pod", "a container name must be specified")
 _MEBIBYTE = 1 << 20
-# Shared by the whole process on purpose, see `wrap_new_clients`.
+# The wrappers that `wrap_new_clients` has registered. They are meant to apply to the whole process.
 _wrappers: list[Callable[[Backend], Backend]] = []
 
 
@@ -62,8 +62,8 @@ class Client:
     """A REST client for one API server. Create it with one of the `from_` methods.
 
     A client is thread-safe and can be used as a context manager. `resource` returns a `Resource`, which reads and
-    writes the objects of one kind. All objects read through a client share one bounded cache of decoded fields. After
-    `close`, requests in flight raise ClientClosed.
+    writes the objects of one kind. All objects read through a client share one bounded cache of decoded fields. `close`
+    aborts the requests in flight, which then raise ClientClosed.
 
     This class corresponds to client-go's dynamic client with a REST mapper.
 
@@ -96,12 +96,12 @@ class Client:
     ) -> Self:
         """Create a client from a kubeconfig, by default $KUBECONFIG or ~/.kube/config, as kubectl does.
 
-        Runs the credential plugin that the kubeconfig names (for at most 60 s), but does not contact the server.
-        The files are read again while the client is in use, as described in ``docs/howto/kubeconfig.md``.
+        This method runs the kubeconfig's credential plugin, if any, for at most 60 s. It does not contact the server.
+        The kubeconfig is read again while the client is in use, as described in ``docs/howto/kubeconfig.md``.
 
         :param path: the kubeconfig file
         :param context: the name of a context in the kubeconfig; by default its current-context
-        :param options: the following keyword arguments, which the other constructors take too
+        :param options: the keyword arguments listed below, which the other constructors accept too
         :param user_agent: the User-Agent header; by default the name of the program
         :param timeout: the default time limit for a whole call, in seconds (30); None means no limit
         :param qps: the maximum number of requests per second, with bursts of up to `burst` requests (by default twice
@@ -139,7 +139,7 @@ class Client:
     def in_cluster(cls, **options: Unpack[ClientOptions]) -> Self:
         """Create a client from the pod's service account, like client-go's ``rest.InClusterConfig``.
 
-        The files of the service account are read again regularly, so rotated tokens and certificates are picked up.
+        The service account's files are read again regularly, so that the client uses rotated tokens and certificates.
 
         :param options: see `from_kubeconfig`
         :raises ConfigError: the process is not in a pod with a service account
@@ -162,17 +162,18 @@ class Client:
         """Create a client from the configuration of an official Kubernetes client, which is not modified.
 
         The new client opens its own connections. It reloads only the certificate files, because it does not know where
-        the other settings came from. The token is refreshed by the refresh hook of the official configuration.
+        the other settings came from. The token is refreshed by the refresh hook in ``api_client.configuration``.
 
-        The official client discards the ``as`` fields and the namespace of a kubeconfig. Requests therefore run with
-        the permissions of the authenticated user, without impersonation. To impersonate, use `from_kubeconfig` or pass
-        `impersonate`.
+        When the official client loads a kubeconfig, it discards the namespace and the impersonation fields (``as`` and
+        so on). The requests of the new client therefore run with the permissions of the authenticated user. To
+        impersonate another user, use `from_kubeconfig` or pass `impersonate`.
 
         :param api_client: a ``kubernetes.client.ApiClient``
         :param options: see `from_kubeconfig`
         :raises ConfigError: the configuration of `api_client` cannot be used
         """
-        # `checked` cannot evaluate the annotation, because the official client is imported only for type checkers.
+        # Check `api_client` by hand. The `checked` decorator cannot evaluate its annotation, because `ApiClient` is
+        # imported only for type checkers.
         expect(hasattr(api_client, "configuration"), "api_client", "a kubernetes.client.ApiClient", api_client)
         return cls._from_source(ApiClientSource(api_client), **options)
 
@@ -216,8 +217,8 @@ class Client:
     def namespace(self) -> str:
         """The namespace that kubectl would use: the namespace of the kubeconfig context or the pod, or else "default".
 
-        Calls do not use this namespace automatically. As with `ClientConfig.Namespace` in client-go, pass it to the
-        calls that should use it.
+        The client does not apply this namespace automatically. As with `ClientConfig.Namespace` in client-go, pass the
+        namespace explicitly to each call that needs it.
         """
         return self._backend.namespace
 
@@ -230,8 +231,8 @@ class Client:
     def resource(self, api_version: Kind | str, kind: str | None = None) -> Resource[Any]:
         """Return a `Resource` that reads and writes the objects of a kind.
 
-        This method does no I/O. The first request through the resource uses discovery to find out how the server serves
-        the kind.
+        This method does no I/O. The first request through the resource uses discovery to look up the kind's plural name
+        and scope.
 
         :param api_version: an API version such as "apps/v1", a pair of API version and kind, or a model class (see
             `informers.kind_of`). With a model class, the resource returns instances of that class instead of `Object`s
@@ -255,10 +256,10 @@ class Client:
     def resources(self, *, timeout: float | None = None) -> list[ResourceInfo]:
         """Return all resources that the server serves, each once, in the preferred version of its group.
 
-        If an API group does not respond, which happens with aggregated API servers, it is logged and skipped. The
-        result is not cached.
+        If the request for an API group returns an error, which happens with aggregated API servers, the error is logged
+        and the group is skipped. The result is not cached.
 
-        :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
+        :param timeout: the time limit for each of its requests, in seconds; by default the client's timeout
         """
         return self._backend.resources(self._timeout if timeout is None else timeout)
 
@@ -330,7 +331,7 @@ class Client:
         :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
         :raises CommandError: `check` is set, and the exit code is not 0 or the output is truncated
         :raises ApiError: the pod does not exist, or the command could not be started
-        :raises RequestTimeout: the timeout has expired. The command may still be running, because Kubernetes has no
+        :raises RequestTimeout: the timeout has expired. The command might still be running, because Kubernetes has no
             way to stop it
         :raises ValueError: `command` is empty, or `limit_bytes` is negative
         """
@@ -360,7 +361,7 @@ class Client:
     ) -> bytes:
         """Send an arbitrary request (``/version``, ``/readyz``, ``/openapi/v3``) and return the response body.
 
-        It raises the same errors as the methods of `Resource`.
+        This method raises the same errors as the methods of `Resource`.
 
         :param method: the HTTP method, in upper case
         :param path: the URL path, which must begin with a slash and must not include a query
@@ -371,7 +372,8 @@ class Client:
         :raises ApiError: the server does not serve the path. The error has status 404, but is not a NotFoundError
         :raises ValueError: `path` does not begin with a slash
         """
-        # Reject a full URL. With a proxy, it would send the credentials to the proxy itself instead of through it.
+        # Reject a full URL. If the client uses a proxy, such a URL could address the request, with its credentials, to
+        # the proxy itself instead of the API server.
         if not path.startswith("/"):
             raise ValueError(f"path: expected a slash at the start, as in '/version', got {redact_url(path)!r}")
         return self._backend.raw(
@@ -384,13 +386,14 @@ class Client:
         )
 
     def wrap(self, wrapper: Callable[[Backend], Backend]) -> Client:
-        """Return a client with the same settings whose requests pass through a wrapper, which may restrict them.
+        """Return a client with the same settings whose requests pass through a wrapper, for example to restrict them.
 
         controller-runtime's ``NewDryRunClient`` and ``NewNamespacedClient`` return similar wrapped clients.
 
         :param wrapper: a function that takes the backend of this client and returns the backend for the new client
         """
-        # This method does not use `checked`, which would inspect the signature of the wrapper in every reconcile.
+        # Check `wrapper` by hand. This method is called in every reconcile, and the `checked` decorator would inspect
+        # the signature of `wrapper` each time.
         expect(callable(wrapper), "wrapper", "a function of (Backend)", wrapper)
         # Bypass the constructor, because it would create new caches, and a subclass may take other arguments.
         client = Client.__new__(Client)
@@ -422,7 +425,7 @@ class Client:
 def wrap_new_clients(wrapper: Callable[[Backend], Backend]) -> None:
     """Apply `wrapper` to every client that connects to a server from now on, as `Client.wrap` does.
 
-    Use this function in a program that runs code which creates its own clients. A wrapper cannot be removed again.
+    Use this function to cover clients that are created by other code in the process. A wrapper cannot be removed again.
     """
     _wrappers.append(wrapper)
 

@@ -3,7 +3,7 @@
 `fast_decoder` decodes pages and events in one pass if their objects have only fields that it has seen before. Other
 objects are decoded by the slower code in this module, which then adds the new field names to the fast decoder.
 
-An invalid item does not affect the other items. In a list, it is skipped, logged and recorded in
+An invalid object does not affect the other objects. An invalid list item is skipped, logged and recorded in
 `ObjectList.unreadable`. An invalid watch event is returned as a `Malformed`.
 
 An `ObjectDecoder` belongs to one resource of one client, and is thread-safe.
@@ -78,8 +78,8 @@ class ObjectDecoder:
     """Decodes objects of one kind.
 
     `api_version` and `kind` are added to objects whose JSON does not have them, such as list items of built-in kinds.
-    With `partial`, they also replace the values in the JSON, so that a PartialObjectMetadata reports the kind of the
-    object that it describes.
+    If `partial` is set, `api_version` and `kind` also replace any values that the JSON has. A PartialObjectMetadata
+    then reports the kind of the object that it describes.
     """
 
     def __init__(
@@ -95,7 +95,9 @@ class ObjectDecoder:
         self._managed_fields = managed_fields
         self._partial = partial
         self._make = maker(self.source, managed_fields=managed_fields, drop_kind=partial)
-        self._shape = COMMON  # never modified, only replaced, so other threads can read it without a lock
+        # The shape is the fast decoder for the field names seen so far. It is never modified, only replaced, so other
+        # threads can read it without a lock.
+        self._shape = COMMON
 
     def object(self, body: bytes) -> Object:
         """Decode the response to a request for one object. Raises MalformedResponseError if it is not an object."""
@@ -117,7 +119,7 @@ class ObjectDecoder:
         return _object_list(page, items, unreadable)
 
     def _fallback_page(self, body: bytes) -> ObjectList:
-        """Decode a list whose objects have unknown fields or are invalid."""
+        """Decode a list whose objects are invalid, or have fields that the fast decoder has not seen yet."""
         try:
             page = _decode_page(body)
         except BROKEN:
@@ -183,8 +185,8 @@ class ObjectDecoder:
     def events(self, lines: Sequence[bytes]) -> list[WatchEvent] | None:
         """Decode many lines of a watch response at once, with the fast decoder.
 
-        Return None unless all lines are valid ADDED, MODIFIED or DELETED events with known fields. The caller must then
-        pass each line to `event`.
+        Return None if any line is not a valid ADDED, MODIFIED or DELETED event, or has a field that the fast decoder
+        has not seen yet. In that case, the caller must pass each line to `event`.
         """
         try:
             events = [*map(self._shape.event, lines)]
@@ -197,7 +199,7 @@ class ObjectDecoder:
         return [*map(WatchEvent, types, self._make(items))]
 
     def _fallback_event(self, line: bytes | bytearray | memoryview) -> WatchEvent | Malformed:
-        """Decode an event whose object has unknown fields or is invalid."""
+        """Decode an event whose object is invalid, or has fields that the fast decoder has not seen yet."""
         try:
             event = _decode_event(line)
             if event.type == "ERROR":
@@ -214,7 +216,7 @@ class ObjectDecoder:
         return WatchEvent(event.type, obj)
 
     def _deep_event(self, line: bytes | bytearray | memoryview) -> WatchEvent | Malformed:
-        """Decode an event that is nested too deeply."""
+        """Decode an event that is nested too deeply for msgspec's recursive parser."""
         try:
             event = _split_event(line)
             obj = self._decode(event.object)
@@ -225,10 +227,11 @@ class ObjectDecoder:
         return WatchEvent(event.type, obj)
 
     def _decode(self, raw: bytes | msgspec.Raw) -> Object:
-        """Decode one object. If managedFields are to be dropped, succeed even if they are nested too deeply to parse.
+        """Decode one object.
 
-        Anyone who may write an object, of any kind, can give it such deeply nested managedFields. If decoding failed,
-        they could hide the object from controllers.
+        If this decoder drops managedFields, decoding succeeds even if the managedFields are nested too deeply to parse.
+        Any user who is allowed to write an object, of any kind, can give it such managedFields. If decoding failed,
+        that user could hide the object from controllers.
         """
         try:
             return self._build(_decode_fields(raw))
@@ -302,7 +305,10 @@ def _key_of_item(raw: msgspec.Raw) -> ObjectKey | None:
 
 
 def _readable_key(metadata: msgspec.Raw | None) -> ObjectKey | None:
-    """Return the key in `metadata`, or None. Only name and namespace are decoded, so other fields may be invalid."""
+    """Return the namespace and name in `metadata` as a key, or None if they cannot be read.
+
+    Only these two fields are decoded, so an invalid value in another field does not matter.
+    """
     if metadata is None:
         return None
     try:

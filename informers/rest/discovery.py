@@ -113,8 +113,9 @@ class Discovery:
     def resources(self, timeout: float | None) -> list[ResourceInfo]:
         """Return all resources that the server serves, each in one version.
 
-        That version is the preferred version of the API group, or else the first other version that has the resource.
-        If an API group fails or returns an invalid response, as aggregated API servers may, it is logged and skipped.
+        The version of a resource is the preferred version of its API group. If the preferred version lacks the
+        resource, the first version that has it is used. An aggregated API server might fail or return an invalid
+        response. Such a failure is logged, and the affected group version is skipped.
         """
         found: dict[tuple[str, str], ResourceInfo] = {}
         for api_version in chain(self._api_versions("/api", timeout), self._api_versions("/apis", timeout)):
@@ -189,8 +190,8 @@ class Discovery:
             document = msgspec.json.decode(body, type=type)
         except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
             raise MalformedResponseError(f"{path}: the response is not a discovery document: {error}") from error
-        # All fields are optional, so an unrelated JSON object decodes to an empty document. Accepting it would make us
-        # conclude that the server serves nothing.
+        # All fields are optional, so an unrelated JSON object decodes to an empty document. Reject an empty document,
+        # because we would otherwise conclude that the server serves nothing.
         if document == type():
             raise MalformedResponseError(f"{path}: the response is not a discovery document: it is empty")
         return document

@@ -1,11 +1,12 @@
 """`Shape`: decodes a list page or a watch event in one pass, given the field names of its objects.
 
 If the field names are not known, an object needs three passes: one to split it into a dict, one to read its metadata,
-and one to copy it without managedFields. A `Shape` knows the names in advance. It decodes the name, namespace, uid and
-resourceVersion, keeps everything else as undecoded JSON, and then encodes the object again without the removed fields.
+and one to copy it without managedFields. A `Shape` knows the field names in advance. It decodes only the name,
+namespace, uid and resourceVersion, and keeps everything else as undecoded JSON. The object is then encoded again,
+without the fields that are to be dropped, such as managedFields.
 
 If any object in a page or event does not fit the shape, the whole page or event is rejected. The caller then uses the
-slower decoder, and creates a new shape with the field names that it finds. Shapes are immutable.
+slower code in `decoder.py`, and creates a new shape with the field names that it finds. Shapes are immutable.
 """
 
 from __future__ import annotations
@@ -22,8 +23,10 @@ from informers.objects.object import Object, encode_compactly
 from informers.objects.source import ObjectSource
 
 ABSENT = msgspec.Raw()
-_MOST_FIELDS = 32  # more than any Kubernetes object has; limits what a malicious server can make us store
-# msgspec writes field names without escaping them, so a shape supports only names that need no escapes in JSON.
+# The maximum number of top-level field names in a `Shape`. No Kubernetes object has that many fields. The limit bounds
+# the memory that a malicious server can make us use.
+_MOST_FIELDS = 32
+# msgspec writes field names without escaping them, so a `Shape` supports only names that need no escapes in JSON.
 _can_be_named = re.compile(r'[^"\\\x00-\x1f]*').fullmatch
 
 _Text = str | None | msgspec.UnsetType
@@ -62,7 +65,7 @@ class Metadata(msgspec.Struct, gc=False, forbid_unknown_fields=True, omit_defaul
 
 
 class Item(Protocol):
-    """An object as a `Shape` decodes it.
+    """A Kubernetes object as it is returned by `Shape`, the decoder for objects with known field names.
 
     All fields except `metadata` are undecoded JSON. The attributes `kind` and `apiVersion` always exist.
     """
@@ -73,7 +76,7 @@ class Item(Protocol):
 
 
 class PageOf(Protocol):
-    """A list page as a `Shape` decodes it."""
+    """A page of a list as it is returned by `Shape`, the decoder for objects with known field names."""
 
     kind: str | None
     items: list[Item] | None
@@ -81,7 +84,7 @@ class PageOf(Protocol):
 
 
 class EventOf(Protocol):
-    """A watch event as a `Shape` decodes it."""
+    """A watch event as it is returned by `Shape`, the decoder for objects with known field names."""
 
     type: str
     object: Item
@@ -90,7 +93,7 @@ class EventOf(Protocol):
 class Shape:
     """The field names of the objects of one kind, with decoders generated for them.
 
-    `page` and `event` raise msgspec.MsgspecError for an object that has any other field.
+    The decoders `page` and `event` raise msgspec.MsgspecError if an object has a field that is not in `fields`.
     """
 
     __slots__ = ("event", "fields", "page")
@@ -134,7 +137,9 @@ COMMON = Shape(("spec", "status"))
 
 
 def maker(source: ObjectSource, *, managed_fields: bool, drop_kind: bool) -> Callable[[Sequence[Item]], list[Object]]:
-    """Return a function that converts items to `Object` instances. The items must not be used after the conversion.
+    """Return a function that converts the items decoded by a `Shape` to `Object` instances.
+
+    The returned function modifies the items, so they must not be used after the conversion.
 
     The arguments have the same meaning as in `informers.objects.object.build`.
     """

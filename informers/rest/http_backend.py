@@ -113,12 +113,12 @@ class HttpBackend:
     def _not_found(self, error: ApiError, request: Request, timeout: float | None) -> ApiError:
         """Return the error that a 404 really means: a missing object, a missing kind, or an unavailable server.
 
-        Load balancers, and proxies in front of aggregated API servers, also return 404 while no server is available. So
-        we conclude that an object does not exist only if the response names the object, and that a kind does not exist
-        only if discovery confirms it.
+        Load balancers, and proxies in front of aggregated API servers, also return 404 while no server is available, so
+        the status alone proves nothing. We conclude that an object does not exist only if the response names the
+        object. We conclude that a kind does not exist only if discovery confirms its absence.
 
         If a custom resource lacks the requested subresource, the 404 names the object even though the object exists.
-        So we also check that discovery lists the subresource.
+        Before we report a missing object, we therefore also check that discovery lists the subresource.
         """
         if _names_object(error) and _serves(request.info, request.subresource):
             return error
@@ -172,7 +172,7 @@ class HttpBackend:
         timeout: float | None,
     ) -> bytes:
         """See `Backend.raw`."""
-        # Normalize the case of the names, so that the caller's headers replace our default headers of the same name.
+        # Normalize the case of the header names, so that a caller's header replaces our default header of that name.
         headers = {name.title(): value for name, value in (headers or {}).items()}
         call = Call(method, path, "raw", path, query=query, body=body, headers=headers)
         try:

@@ -122,7 +122,8 @@ class _Session:
         try:
             data = b"".join(self._response.read())
         except ConnectionResetError:
-            # A reset need not be a failure. It also follows the final status if the server has left input unread.
+            # A connection reset is not always a failure. If the server has left some input unread, it resets the
+            # connection after it has sent the command's final status.
             data = b""
         self._frames.receive_data(data or None)
         for event in self._frames.events():

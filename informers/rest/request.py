@@ -1,7 +1,7 @@
 """`Request`: one API call as plain data, and the `Backend` protocol that executes it.
 
 `Resource` builds requests. `HttpBackend` sends them to a server, and `pysedna.testing.FakeClient` answers them from a
-store in memory. This module also builds the URL paths of the API and checks the arguments that requests are made of.
+store in memory. This module also builds the URL paths of the API and validates the arguments of requests.
 """
 
 from __future__ import annotations
@@ -101,7 +101,7 @@ class Request:
     content_type: str = "application/json"
     accept: str = "application/json"
     about: ObjectKey | None = None
-    """For a create request, the key of the new object. Its name is only in the body, so `name` is empty."""
+    """For a create request, the key of the new object. Such a request has the object's name in `body`, not `name`."""
 
     def __post_init__(self) -> None:
         for what, value in (("namespace", self.namespace), ("name", self.name), ("subresource", self.subresource)):
@@ -178,7 +178,7 @@ class Backend(Protocol):
     def watch_list_support(self, resource: str) -> WatchListSupport:
         """Return the record of whether the server supports streaming lists (WatchList) for a resource.
 
-        All callers that pass the same `resource` string share one record.
+        All callers that pass the same `resource` string get the same `WatchListSupport` instance.
         """
 
     def cancel_scope(self, cancellation: Cancellation) -> AbstractContextManager[None]:
@@ -201,14 +201,17 @@ class Backend(Protocol):
     ) -> WatchStream:
         """Open a watch, and take at most `timeout` seconds to do so.
 
-        `seconds` is the time after which the request asks the server to end the watch.
+        `seconds` is the timeoutSeconds of the request, after which the server is expected to end the watch.
         """
 
     def exec(self, request: Request, command: Command, timeout: float | None) -> CommandResult:
         """Run a command through the exec subresource of a pod, and wait until it ends."""
 
     def remaining(self) -> float | None:
-        """Return the seconds left until this backend rejects all requests, or None if it has no deadline."""
+        """Return the seconds until this backend's deadline, or None if it has no deadline.
+
+        After its deadline, such as the time limit of a reconcile, the backend rejects all requests.
+        """
 
     def raw(
         self,
@@ -233,7 +236,7 @@ _encode = msgspec.json.Encoder(enc_hook=plain).encode
 
 
 def query_of(**values: Any) -> dict[str, str]:
-    """Return the values that are not None as query parameters."""
+    """Convert the keyword arguments to query parameters, and omit those that are None."""
     return {
         name: ("true" if value else "false") if isinstance(value, bool) else str(value)
         for name, value in values.items()
@@ -242,7 +245,7 @@ def query_of(**values: Any) -> dict[str, str]:
 
 
 def selection(label_selector: Labels, field_selector: Fields) -> dict[str, str]:
-    """Return the query parameters for the two selectors. Raises ValueError for a selector that selects nothing."""
+    """Return the query parameters for the two selectors. Raises ValueError if the label selector can never match."""
     labels, fields = LabelSelector.of(label_selector, "label_selector"), FieldSelector.of(field_selector)
     if labels.impossible:
         raise ValueError("a selector that matches nothing cannot be sent to an API server")
@@ -333,12 +336,13 @@ def apply_body_of(obj: Mapping[str, Any], info: ResourceInfo, subresource: str |
 
     The server parses an apply request as YAML, so the JSON must have the same meaning in both formats.
     """
-    # `dict(obj)` makes `body_of` encode an `Object` again, because its stored JSON may use escapes that YAML lacks.
+    # The stored JSON of an `Object` may contain escape sequences that YAML does not support. Convert the object to a
+    # dict, so that `body_of` encodes it anew instead of reusing the stored JSON.
     return yaml_safe(body_of(dict(obj), info, subresource))
 
 
 def yaml_safe(body: bytes) -> bytes:
-    """Return JSON with escapes for the characters that mean something else in YAML."""
+    """Return the JSON `body` with escapes for the characters that YAML would reject or read as line breaks."""
     if body.isascii() and b"\x7f" not in body:
         return body
     return _SPECIAL_IN_YAML.sub(lambda match: f"\\u{ord(match[0]):04x}", body.decode()).encode()

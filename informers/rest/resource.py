@@ -61,7 +61,7 @@ _PATCH_TYPES: Mapping[str, str] = {
     "strategic": "application/strategic-merge-patch+json",
     "apply": "application/apply-patch+yaml",
 }
-# The subresources that return the whole object. "" stands for a request without a subresource.
+# The subresources for which the server responds with the whole object. "" stands for a request without a subresource.
 _WHOLE_OBJECT = ("", "status", "approval", "ephemeralcontainers", "finalize", "resize")
 _PARTIAL = "application/json;as=PartialObjectMetadata{};g=meta.k8s.io;v=v1,application/json"
 _encode = msgspec.json.Encoder(enc_hook=plain).encode
@@ -73,13 +73,14 @@ class Resource(Generic[ModelT]):
     Keys are `ObjectKey`s or strings: ``namespace/name``, or ``name`` for cluster-scoped kinds. An invalid argument
     raises TypeError or ValueError (for a name, `InvalidNameError`) before anything is sent.
 
-    Every call raises a subclass of `ApiError` if the server returns an error (`KindNotFoundError` while it does not
-    serve the kind), a subclass of `TransportError` if no response arrives, and `MalformedResponseError` if the response
-    is invalid. For writes, the error's `maybe_applied` attribute says whether the write may have taken effect.
+    Every call raises a subclass of `ApiError` if the server returns an error, a subclass of `TransportError` if no
+    response arrives, and `MalformedResponseError` if the response is invalid. While the server does not serve the kind,
+    the `ApiError` is a `KindNotFoundError`. For writes, the error's `maybe_applied` attribute says whether the write
+    may have taken effect.
 
-    A resource that was created for a model class returns models, except in `watch` and `list_watch`. It raises
-    `MalformedObjectError` if an object in a response does not match the class. This can happen even after a write has
-    succeeded.
+    A resource that was created for a model class returns models, except in `watch` and `list_watch`. Such a resource
+    raises `MalformedObjectError` if an object in a response does not match the class. The response to a write is
+    decoded too, so this error can be raised even though the write has succeeded.
 
     >>> from pysedna.testing import FakeClient
     >>> maps = FakeClient().resource("v1", "ConfigMap")
@@ -193,7 +194,7 @@ class Resource(Generic[ModelT]):
         :param resource_version_match: "Exact" or "NotOlderThan"; see "Resource versions" in the Kubernetes API concepts
         :param metadata_only: fetch the objects without spec, data and status
         :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
-        :raises ExpiredError: the version or token is too old
+        :raises ExpiredError: `resource_version` or the continue token is too old
         :raises ValueError: `limit` is negative
         """
         if metadata_only:
@@ -272,8 +273,8 @@ class Resource(Generic[ModelT]):
     ) -> WatchStream:
         """Open a stream of changes. If the server sends an ERROR event, reading the stream raises it as an exception.
 
-        The stream is a context manager. Close it, or its connection stays open until it is garbage-collected; `close()`
-        may be called from any thread and ends a blocked read.
+        The stream is a context manager. Close the stream after use, because its connection otherwise stays open until
+        the stream is garbage-collected. `close()` may be called from any thread, and interrupts a blocked read.
 
         :param namespace: None means all namespaces
         :param label_selector: such as "app=web,tier!=cache"; see `LabelSelector.of`
@@ -282,7 +283,7 @@ class Resource(Generic[ModelT]):
         :param timeout_seconds: ask the server to end the stream after this time. If the stream is still open 30 s
             later, the connection is considered dead
         :param allow_bookmarks: let the server send BOOKMARK events, which carry only a version
-        :param send_initial_events: begin with the current objects, and mark their end with a bookmark (KEP-3157)
+        :param send_initial_events: begin with events for the current objects, followed by a BOOKMARK event (KEP-3157)
         :param resource_version_match: applies only with `send_initial_events`, and then defaults to "NotOlderThan"
         :param metadata_only: fetch the objects without spec, data and status
         :param timeout: the time limit for opening the watch, in seconds; by default the client's timeout
@@ -389,7 +390,8 @@ class Resource(Generic[ModelT]):
 
         def read(timeout: float | None) -> ObjectList:
             deadline = self._deadline(timeout)
-            # Check the key first. If it lacked a required namespace, we would list all namespaces and never find it.
+            # Check the key first. If the key lacked a required namespace, we would list all namespaces, and no listed
+            # object would ever match the key.
             check_key(self.info(timeout=deadline.left()), key)
             return self.untyped().list(**selected, timeout=deadline.left())
 
@@ -467,8 +469,8 @@ class Resource(Generic[ModelT]):
     ) -> ModelT:
         """Replace an object if it has not changed since it was read, and return it as stored.
 
-        Replacing a model takes one extra request. The stored object is read first, so that the fields that the model
-        class does not declare are preserved.
+        If `obj` is a model, this method makes one extra request. It first reads the stored object, in order to preserve
+        the fields that the model class does not declare.
 
         :param obj: the whole object, with the resourceVersion that was read
         :param subresource: such as "status" or "scale"
@@ -480,8 +482,9 @@ class Resource(Generic[ModelT]):
         :param timeout: the time limit for the whole call, in seconds; by default the client's timeout
         :raises ConflictError: the object has changed
         :raises NotFoundError: the object does not exist
-        :raises ValueError: `obj` lacks its name, namespace or resourceVersion. Also raised for a model if a list item
-            has fields that the class does not declare, and it cannot be determined whether it was changed or removed
+        :raises ValueError: `obj` lacks its name, namespace or resourceVersion. Also raised if `obj` is a model whose
+            undeclared fields cannot be preserved. That happens when such fields belong to a list item, and it is
+            unclear whether the item was changed or removed
         """
         deadline = self._deadline(timeout)
         info = self.info(timeout=deadline.left())
@@ -547,10 +550,10 @@ class Resource(Generic[ModelT]):
         field_validation: FieldValidation | None = None,
         timeout: float | None = None,
     ) -> ModelT:
-        """Set the fields that this manager owns (server-side apply). Creates the object if it does not exist.
+        """Set the fields that `field_manager` owns (server-side apply). Create the object if it does not exist.
 
-        :param obj: the name, the namespace, and all desired fields of this manager. Fields that the manager applied
-            earlier and now omits are removed
+        :param obj: the name, the namespace, and the desired values of all fields that `field_manager` should own.
+            Fields that the same field manager applied earlier and now omits are removed
         :param field_manager: the name under which the server records these fields; use the same name in every call
         :param force: take over conflicting fields from other managers, as is recommended for controllers
         :param subresource: such as "status" or "scale"
@@ -571,7 +574,8 @@ class Resource(Generic[ModelT]):
         query = write_options(dry_run, field_manager, field_validation)
         if force:
             query["force"] = "true"
-        # A model with a creationTimestamp was read from the server, so decoding may have dropped some of its fields.
+        # A model with a creationTimestamp was read from the server, and decoding dropped any fields that its class does
+        # not declare. Restore those fields, so that the apply request does not omit them.
         if not isinstance(obj, Mapping) and metadata_of(manifest).get("creationTimestamp"):
             manifest = self._complete(manifest, type(obj), key, subresource, deadline)
         body = apply_body_of(manifest, info, subresource)
@@ -594,9 +598,8 @@ class Resource(Generic[ModelT]):
     ) -> ModelT | None:
         """Delete an object.
 
-        Returns the object's state if the server sends it. The server always does so if the object is only marked for
-        deletion, because it has finalizers or a grace period. Returns None if the server only confirms that the object
-        is gone.
+        Returns the object's state if the server sends it. The server always sends the state if finalizers or a grace
+        period delay the deletion. Returns None if the server only confirms that the object is gone.
 
         :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
         :param propagation: whether dependents are deleted after the object ("Background"), before it ("Foreground"),
@@ -631,7 +634,9 @@ class Resource(Generic[ModelT]):
         dry_run: bool = False,
         timeout: float | None = None,
     ) -> None:
-        """Delete all objects that the selectors match, one by one; a failure may leave some of them deleted.
+        """Delete all objects that the selectors match.
+
+        The server deletes the objects one by one, so some of them might already be deleted when the call fails.
 
         :param namespace: required, unless the kind is cluster-scoped
         :param label_selector: such as "app=web,tier!=cache"; see `LabelSelector.of`
@@ -701,8 +706,8 @@ class Resource(Generic[ModelT]):
         content_type: str = "application/json",
     ) -> Request:
         info = self.info(timeout=deadline.left())
-        # An object may be passed as the key. Check its kind before a write, because a child often has the same name as
-        # its owner, so passing the wrong one of the two would go unnoticed.
+        # A whole object may be passed as `key`. Before a write, check that this object has the right kind. A child
+        # often has the same name as its owner, so passing the owner instead of the child would otherwise go unnoticed.
         if verb != "get" and not isinstance(key, str | tuple) and kind_name(key) not in ("", info.kind):
             raise ValueError(f"key: expected a key or a {info.kind}, got a {kind_name(key)}")
         key = as_key(key)

@@ -14,9 +14,9 @@ from informers.transport.exchange import Cancellation
 _PACE = 64 << 10
 """The minimum download rate for a list, in bytes per second.
 
-The size of a list is not known in advance, so a fixed timeout would cut off large lists. Instead, received data extends
-the deadline at this rate. A slower connection is of no use to a cache, and a server that sends a byte now and then must
-not block the cache forever.
+The size of a list is not known in advance, so a fixed timeout would cut off large lists. Instead, the deadline is
+extended by one second for each `_PACE` bytes received. A slower list is allowed to time out, because such a connection
+is of no use to a cache, and because a server that sends a byte now and then must not block the cache forever.
 """
 _METADATA_PAGE = 2000
 
@@ -134,6 +134,6 @@ class ResourceListWatch(ListWatch):
 
 
 def describe_scope(namespace: str | None, labels: str | None, fields: str | None) -> str:
-    """Describe the namespace and selectors of a source, with a leading space. Return "" if it selects all objects."""
+    """Describe the namespace and selectors of a list or watch, with a leading space. Return "" if there are none."""
     selected = "".join(f" ({name} {text})" for name, text in (("labels", labels), ("fields", fields)) if text)
     return (f" in namespace {namespace}" if namespace else "") + selected

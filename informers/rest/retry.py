@@ -51,8 +51,8 @@ def retry_on_conflict(
     :param delay: the seconds to wait before the second call; up to 50% jitter is added
     :param factor: the factor by which the delay grows with each further call
     :param clock: measures the delays; real time by default
-    :raises ConflictError: the last attempt also had a conflict. If `fn` raised an ``ApiException`` for it, that
-        exception is raised instead
+    :raises ConflictError: the last attempt also had a conflict. If `fn` reported that conflict as an ``ApiException``,
+        the ``ApiException`` is raised instead
     :raises ValueError: `attempts` is below 1, or `delay` or `factor` is negative
     """
     if attempts < 1:
@@ -90,7 +90,7 @@ def _delay_after(error: Exception, delays: Iterator[float]) -> float:
 def _is_conflict(error: Any) -> bool:
     """Return whether `error` is a conflict, like apimachinery's ``errors.IsConflict``.
 
-    The official client is an optional dependency, so its ``ApiException`` is recognized by name instead of imported.
+    The official client is an optional dependency, so this function recognizes ``ApiException`` by its class name.
     """
     if isinstance(error, ConflictError):
         return True

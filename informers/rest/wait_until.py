@@ -53,7 +53,8 @@ class ObjectWait:
         retries = 0
         while True:
             try:
-                # List again before each watch, because the server may have been restored to an older resourceVersion.
+                # List again before each watch instead of resuming from the last resourceVersion. That version
+                # might be invalid if the server has been restored to an older state in the meantime.
                 while (version := self._read_state()) is not None:
                     retries = 0
                     if self._follow(version):

@@ -36,7 +36,7 @@ class Lines:
         self._size = 0
 
     def feed(self, *pieces: bytes) -> list[bytes]:
-        """Add bytes and return the complete lines, with or without line ends. Empty lines are skipped."""
+        """Add bytes and return the complete lines. A line might keep its trailing newline. Empty lines are skipped."""
         lines: list[bytes] = []
         for data in pieces:
             if not self._parts and 0 < data.find(b"\n") == len(data) - 1:
@@ -67,19 +67,19 @@ class Lines:
 
 
 class HttpWatchStream(WatchStream):
-    """The events of one watch, in order. Ends when the server ends the watch, or when it is closed.
+    """The events of one watch, in order. Iteration stops when the server ends the watch or `close` is called.
 
     Only one thread may iterate. `close` may be called from any thread, more than once, and ends a blocked read at once.
 
     Reading raises these errors:
 
     - ApiError for an ERROR event.
-    - TransportError if the connection is lost, or if the watch is still open 30 s after `seconds` have passed.
+    - TransportError if the connection is lost, or if the watch is still open 30 s after its timeout of `seconds`.
     - MalformedResponseError if the response violates HTTP. Events that arrived together with the invalid part are lost.
 
-    An invalid event is logged and skipped. `unreadable` counts these events, `last_unreadable` describes the latest,
-    and `unreadable_keys` collects the keys of their objects where the key could be read. An invalid DELETED event
-    raises MalformedResponseError instead, because only a new list can show which object is gone.
+    An invalid event is logged and skipped. `unreadable` counts the skipped events, and `last_unreadable` describes the
+    latest one. `unreadable_keys` collects the keys of their objects, except for keys that could not be read. An invalid
+    DELETED event raises MalformedResponseError instead, because only a new list can show which object is gone.
     """
 
     def __init__(
@@ -166,7 +166,7 @@ class HttpWatchStream(WatchStream):
             self.close()
             raise
         if isinstance(event, Malformed):
-            if event.event_type == "DELETED":  # skipping it would leave the object in the cache forever
+            if event.event_type == "DELETED":  # skipping a deletion would leave the object in the cache forever
                 self.close()
                 what = event.key or "an object with an unreadable key"
                 message = f"{self._address}: invalid DELETED event for {what}: {event.reason}"
@@ -215,7 +215,7 @@ class HttpWatchStream(WatchStream):
         return bool(pieces)
 
     def _decompress(self, gunzip: Gunzip, size: int) -> list[bytes]:
-        """Read and decompress the next part of a gzip body. Return the same form of result as `Response.read`."""
+        """Read and decompress the next part of a gzip body. Like `Response.read`, return [] at the end of the body."""
         while not (data := gunzip.read(size)):
             if not (pieces := self._response.read(size)):
                 return []

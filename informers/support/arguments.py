@@ -1,4 +1,4 @@
-"""The `checked` decorator of `workqueue.arguments`, with error messages that show no credentials and no Secret data."""
+"""The `checked` decorator of `workqueue.arguments`, set up so that its errors show no credentials or Secret data."""
 
 from informers.redaction import brief_repr
 from workqueue.arguments import Checker

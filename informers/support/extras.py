@@ -4,12 +4,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 _OWN_PACKAGES = ("workqueue", "informers", "leaderelection", "qrm", "pysedna")
-# Packages that users import in their own code, each with the extra that installs it.
+# Optional packages that users import in their own code, each with the name of the pip extra that installs the package.
 _FOR_USERS = {"lightkube": "models", "kubernetes": "kubernetes"}
 
 
 class MissingExtraError(ModuleNotFoundError):
-    """A feature needs an extra that is not installed. The message includes the command that installs the extra."""
+    """A feature needs a pip extra that is not installed. The message includes the command that installs the extra."""
 
 
 @contextmanager

@@ -1,8 +1,8 @@
 """Files that other users of the machine can neither read nor replace: state, keys and kubeconfigs.
 
 As with OpenSSH's `StrictModes`, a file counts as safe only if every directory and symbolic link on its path is safe
-too. If they all pass the check, no other user can change them, so the path can safely be opened later or by another
-program. Nothing is checked on Windows, which has access control lists instead of file modes.
+too. If they all pass the check, no other user can redirect the path afterwards, so it can safely be opened later or by
+another program. Nothing is checked on Windows, which has access control lists instead of file modes.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ def _check(path: Path, status: os.stat_result, *, is_parent: bool) -> None:
     if sys.platform == "win32":
         return
     user = os.geteuid()
-    # In a user namespace, the host's root has a uid other than 0. So the owner of "/" is trusted too.
+    # The owner of "/" is trusted too, because inside a user namespace the host's root user has a uid other than 0.
     if status.st_uid not in (user, 0, os.stat("/").st_uid):
         raise PermissionError(errno.EACCES, f"{path} belongs to user {status.st_uid}, and not to {user}")
     if stat.S_ISLNK(status.st_mode) or (is_parent and status.st_mode & stat.S_ISVTX):
@@ -60,7 +60,8 @@ def _check(path: Path, status: os.stat_result, *, is_parent: bool) -> None:
 def _is_private_group(group: int) -> bool:
     """Return whether `group` is root's group or the group that is named after the current user.
 
-    Systems that give each user a private group use the umask 002, so files there are group-writable by default.
+    Write access for such a group is accepted. Systems that give each user a private group use the umask 002, so files
+    there are group-writable by default.
     """
     if sys.platform == "win32":
         return False

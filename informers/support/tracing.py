@@ -18,7 +18,8 @@ if TYPE_CHECKING:
 
 _RESOURCE_PATH = re.compile(
     r"(?P<group>/api/[^/]+|/apis/[^/]+/[^/]+)"
-    # In /namespaces/NAME/status and /namespaces/NAME/finalize, the Namespace is the resource and not the scope.
+    # In /namespaces/NAME/status and /namespaces/NAME/finalize, NAME is the Namespace object that the request is about,
+    # not the namespace of another resource. The lookahead excludes these two paths.
     r"(?P<namespace>/namespaces/[^/]+(?=/(?!status$|finalize$)))?"
     r"(?P<resource>/[^/]+)(?P<name>/[^/]+)?(?P<subresource>/[^/]+)?(?P<rest>/.*)?"
 )

@@ -39,7 +39,7 @@ Items = Sequence[Revision]
 class _Faults:
     compacted: int = 0
     stalled: bool = False
-    lagging_at: int | None = None  # with Fault.REORDER: the version at which the server answering new requests is stuck
+    lagging_at: int | None = None  # with Fault.REORDER, new requests go to a server whose data is stuck at this version
     empty: int = 0
     errors: dict[str, deque[Exception]] = field(default_factory=lambda: {"list": deque(), "watch": deque()})
 
@@ -62,9 +62,9 @@ class Fault(Enum):
     REORDER = "reorder of connections"
     """New requests are answered by a lagging server, whose data is no longer updated.
 
-    That server may return lists that are older than the requested version. It rejects watches from versions that it
-    does not have, and it delivers newer events only after `recover`. A list without a resourceVersion still returns the
-    latest state.
+    The lagging server may return lists that are older than the requested version. It rejects watches from versions
+    that it does not have, and it delivers newer events only after `FakeListWatch.recover`. A list without a
+    resourceVersion still returns the latest state.
     """
     EMPTY = "empty 200"
     """The next request succeeds with an empty response: a watch that ends immediately, or a list without a body."""
@@ -83,7 +83,7 @@ class FakeListWatch(ListWatch):
     'DELETED'
 
     :param objects: the initial content, as plain mappings or objects
-    :param watch_list: False rejects streamed lists, as old servers do
+    :param watch_list: if False, requests to stream a list through a watch (WatchList) are rejected, as by old servers
     :param description: the name of the source in log and error messages
     :param clock: measures the timeouts of watches
     """
@@ -129,7 +129,9 @@ class FakeListWatch(ListWatch):
         return self._write("MODIFIED", obj)
 
     def delete(self, key: ObjectKey | str) -> Object:
-        """Delete an object and return its final state. For a poisoned object, only the metadata is returned.
+        """Delete an object and return its final state.
+
+        If `poison` has made the object undecodable, only its metadata is returned.
 
         :param key: an `ObjectKey`, ``"namespace/name"`` or ``"name"``
         :raises NotFoundError: there is no such object
@@ -141,8 +143,8 @@ class FakeListWatch(ListWatch):
     def poison(self, key: ObjectKey | str) -> None:
         """Give an object a new version that clients cannot decode.
 
-        Lists then report only the object's key, as unreadable, and watches skip the event. The object stays poisoned
-        until the next `modify` or `delete`.
+        A list then reports only the object's key, in `ObjectList.unreadable`, and watches skip the event. The object
+        stays undecodable until the next `modify` or `delete`.
 
         :param key: an `ObjectKey`, ``"namespace/name"`` or ``"name"``
         """
@@ -212,7 +214,10 @@ class FakeListWatch(ListWatch):
             self._condition.notify_all()
 
     def recover(self) -> None:
-        """End all active faults and cancel pending failures. Half-open watches stay open, and lost events stay lost."""
+        """End all active faults, and cancel the failures that were planned for future requests.
+
+        Watches that `Fault.HALF_OPEN` has silenced stay open and silent, and events that were lost are not sent again.
+        """
         with self._condition:
             self._faults.stalled, self._faults.lagging_at, self._faults.empty = False, None, 0
             for errors in self._faults.errors.values():
@@ -224,7 +229,7 @@ class FakeListWatch(ListWatch):
     # ---- reading
 
     def objects(self) -> dict[ObjectKey, Object]:
-        """Return the current objects, except poisoned objects (see `poison`)."""
+        """Return the current objects, except the objects that `poison` has made undecodable."""
         with self._condition:
             found = ((stored.key, stored.decode()) for stored in self._log.current.values())
             return {key: obj for key, obj in found if obj is not None}
@@ -309,9 +314,10 @@ class FakeListWatch(ListWatch):
             raise self._faults.errors[verb].popleft()
 
     def _answered_at(self, version: str | None, *, list_: bool) -> int:
-        """Return the version of the server that answers a request for `version`.
+        """Return the resourceVersion that the simulated server has reached when it answers a request for `version`.
 
-        That server may lag behind (`Fault.REORDER`), but a request without a version always gets the latest version.
+        With `Fault.REORDER`, the server lags behind the latest write. Even then, a request without a version gets the
+        latest version.
         """
         lagging = self._faults.lagging_at
         if lagging is None or not version or lagging < self._faults.compacted:

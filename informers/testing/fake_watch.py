@@ -20,8 +20,8 @@ _SLOW = 1.0
 class FakeWatch(WatchStream):
     """One open watch of a `FakeListWatch`.
 
-    The source must hold `condition` when it calls the methods in the section "for the source". `stalled` returns
-    whether events are currently held back. `on_end` is called when the watch has ended.
+    The `FakeListWatch` must hold `condition` when it calls the methods below the comment "for the source". `stalled`
+    returns whether events are currently held back. `on_end` is called when the watch has ended.
     """
 
     def __init__(
@@ -72,7 +72,7 @@ class FakeWatch(WatchStream):
             self.push(WatchEvent(write.type, obj))
 
     def push_unreadable(self, what: str, key: ObjectKey | None = None) -> None:
-        """Count an event that cannot be decoded, with its key if that is readable."""
+        """Count an event that cannot be decoded. `key` is the key of its object, or None if the key is unreadable."""
         self.unreadable += 1
         self.last_unreadable = what
         if key is not None:
@@ -83,7 +83,7 @@ class FakeWatch(WatchStream):
         self._held = deque()
 
     def catch_up(self) -> None:
-        """Deliver the writes that were held back, and continue at normal speed."""
+        """Deliver the writes that `hold` kept back, and stop delaying and duplicating events."""
         self.twice = self.slow = False
         held, self._held = self._held, None
         for write in held or ():
@@ -173,7 +173,7 @@ class FakeWatch(WatchStream):
 
 
 def bookmark(version: int, *, initial_events_end: bool = False) -> WatchEvent:
-    """Return a BOOKMARK event, optionally with the annotation that ends a streamed list."""
+    """Return a BOOKMARK event. With `initial_events_end`, the event marks the end of a watch's initial objects."""
     metadata: dict[str, Any] = {"name": "", "resourceVersion": str(version)}
     if initial_events_end:
         metadata["annotations"] = {"k8s.io/initial-events-end": "true"}

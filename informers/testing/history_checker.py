@@ -29,14 +29,16 @@ class HistoryChecker:
     must be the object that was delivered last, and the version must increase, except that a resync repeats the same
     object. No event may follow a delete that was observed on the watch. Only one object per key may exist at a time.
 
-    A delete whose final state is unknown carries the last known state, which is collected in `unknown_deletes`. Such an
-    object may still exist and may be added again, for example if its kind was not served for a while.
+    If a delete has `final_state_unknown` set, it carries the object's last known state, which the checker appends to
+    `unknown_deletes`. Such an object might still exist, so the checker allows it to be added again. This happens, for
+    example, if the object's kind was not served for a while.
 
     The handler never raises. It collects the violations in the list `wrong`.
 
-    :param filtered: set this if the handler has a filter or the informer has a selector, so that objects may disappear
-        and reappear
-    :param restored: set this if the server may be restored from an etcd backup, so that versions may decrease
+    :param filtered: set this if the handler has a filter or the informer has a selector. The checker then allows
+        objects to disappear and reappear.
+    :param restored: set this if the server might be restored from an etcd backup. The checker then allows versions to
+        decrease.
     """
 
     def __init__(self, *, filtered: bool = False, restored: bool = False) -> None:

@@ -18,9 +18,9 @@ class Revision(NamedTuple):
     version: int
 
     def decode(self) -> Object | None:
-        """Return the object as a client would decode it, or None if it is poisoned (see `FakeListWatch.poison`).
+        """Return the object as a client would decode it, or None if `FakeListWatch.poison` made it undecodable.
 
-        A poisoned revision is recognized by its empty resourceVersion.
+        An undecodable revision is stored with an empty resourceVersion.
         """
         return Object.from_dict(self.data) if self.data["metadata"].get("resourceVersion") else None
 

@@ -1,6 +1,6 @@
 """HTTP connections: deadlines, TLS, kubeconfig files and credentials.
 
-The other packages of this project may import the names below. Users import from `informers`.
+The other packages of this project may import the names below. Users of the library import from `informers` instead.
 """
 
 from informers.transport.exchange import Cancellation

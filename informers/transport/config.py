@@ -24,7 +24,7 @@ from informers.transport.urls import split_url
 
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 _RELOAD_SECONDS = 60.0
-"""How long a configuration is used before it is read again, because certificates and tokens are rotated in place."""
+"""The seconds after which a configuration is read again, to pick up rotated certificates and tokens."""
 
 
 @dataclass(frozen=True)
@@ -35,7 +35,7 @@ class Endpoint:
     pool: Pool = field(repr=False)
     headers: Callable[[], Mapping[str, str]] = field(repr=False)
     expires: float | None = None
-    """The `time.monotonic` time at which to reload the configuration. None means that it cannot change."""
+    """The `time.monotonic` time at which to reload the configuration, or None if the configuration cannot change."""
     settings: Server | None = None
     """The settings that `pool` was created from."""
     impersonation: Impersonation | None = None
@@ -44,7 +44,7 @@ class Endpoint:
     def differs_from(self, other: Endpoint) -> bool:
         """Return whether this endpoint has different connection settings or credentials than `other`.
 
-        If it does, a request that failed at `other` because of the address or the credentials may succeed here.
+        If so, a request to `other` that failed because of the address or credentials might succeed with this endpoint.
         """
         return self.pool is not other.pool or self.headers() != other.headers()
 
@@ -88,7 +88,7 @@ def _pod_namespace() -> str:
 
 
 class UrlSource:
-    """A configuration that is only the URL of a server that needs no credentials, for example on localhost."""
+    """Provides a configuration that consists only of a URL, for a server that needs no credentials, as on localhost."""
 
     def __init__(self, url: str) -> None:
         url, login = split_url(url, "server")
@@ -116,8 +116,8 @@ def make_endpoint(
     headers = {"Authorization": header(authorization)} if authorization else {}
     reload = time.monotonic() + _RELOAD_SECONDS
     expires = reload if expires is None else min(reload, expires)
-    # An update of the system's certificate authorities does not change our settings. So if we rely on them and TLS has
-    # failed, create a new pool, which loads them again.
+    # The system's certificate authorities can be updated without any change in `server`, and a pool loads them only
+    # once. If the client relies on them and TLS has failed, create a new pool in order to load them again.
     outdated = server.certificates.authority is None and isinstance(failure, TlsError)
     if previous is not None and previous.settings == server and not outdated:
         return replace(previous, headers=lambda: headers, expires=expires)
@@ -138,9 +138,9 @@ def bearer(token: str | bytes) -> str:
 
 
 def header(value: str) -> str:
-    """Strip a credential and check that it is a valid header value.
+    """Strip whitespace from a credential, and check that the result is a valid header value.
 
-    If it is not, raise a ConfigError whose message does not quote the credential.
+    If the value is invalid, raise a ConfigError whose message does not quote the credential.
     """
     value = value.strip()  # token files often end with a newline
     if not (value.isascii() and value.isprintable()):

@@ -1,9 +1,9 @@
 """`Connection`: a socket with its TLS sessions, which can keep receiving while a send is unfinished.
 
-A blocking send could deadlock in two situations. A server may answer before it has read the whole request, and then
-stop reading. A command in a container stops reading its input if nobody reads its output. So `send` never blocks, and
-queues whatever the socket does not accept at once. `receive` sends the queued bytes while it waits for data. Each wait
-ends at the deadline of the current `Exchange`.
+A blocking send could deadlock in two situations. First, a server might answer before it has read the whole request, and
+then stop reading. Second, a command in a container stops reading its input if nobody reads its output. To avoid both,
+`send` never blocks, and queues whatever the socket does not accept at once. `receive` sends the queued bytes while it
+waits for data. Each wait ends at the deadline of the current request, which is held by its `Exchange`.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class Connection:
     def __init__(self, sock: socket.socket) -> None:
         sock.setblocking(False)
         self.socket = sock
-        self._sessions: list[TlsSession] = []  # the session with an HTTPS proxy comes first
+        self._sessions: list[TlsSession] = []  # with an HTTPS proxy, the proxy's TLS session precedes the server's
         self._unsent = bytearray()
         self._decrypted = b""  # application data that arrived together with the end of a TLS handshake
         self._has_failed_to_send = False
@@ -66,6 +66,7 @@ class Connection:
     def receive(self, exchange: Exchange, size: int = READ_BYTES) -> bytes:
         """Wait for data and return it, up to about `size` bytes. Return b"" if the server has closed the connection.
 
+        :param exchange: the state of the current request, including its deadline
         :raises TimeoutError: the deadline of `exchange` has passed
         :raises OSError: the connection is lost, or `exchange` was aborted
         """
@@ -87,7 +88,7 @@ class Connection:
     def is_idle(self) -> bool:
         """Return whether the connection can carry a new request.
 
-        That requires that everything was sent, that no unread data has arrived, and that the server has not closed it.
+        It can if all queued bytes were sent, no unread data has arrived, and the server has not closed the connection.
         """
         if self._unsent or self._has_failed_to_send or any(each.is_closed or each.error for each in self._sessions):
             return False
@@ -108,7 +109,8 @@ class Connection:
                 data = self.socket.recv(size)
             except BlockingIOError:
                 data = None
-            if exchange.aborted:  # an abort shuts down the socket, which could be mistaken for the normal end of a body
+            # An abort shuts down the socket, so `recv` returns b"", which could be mistaken for the end of a body.
+            if exchange.aborted:
                 raise ConnectionAbortedError(errno.ECONNABORTED, "the request was aborted")
             if self._unsent:
                 self._flush()
@@ -122,8 +124,8 @@ class Connection:
         except BlockingIOError:
             pass
         except ConnectionError:
-            # Do not raise yet. Before the server closed the connection, it may have sent a response or a TLS alert that
-            # explains why, and `receive` can still read that.
+            # Do not raise yet. The server might have sent a response or a TLS alert that explains why it closed the
+            # connection, and `receive` can still read that explanation.
             self._has_failed_to_send = True
             self._unsent.clear()
 

@@ -20,12 +20,12 @@ from workqueue.fork import after_fork
 
 _log = logging.getLogger(__name__)
 _PAUSE = 5.0
-"""Seconds before the configuration is loaded again after loading failed or did not solve the problem."""
+"""The seconds until the next reload, after a reload has failed or has not fixed the failing requests."""
 _RELOAD_WAIT = 1.0
 """Seconds that a request waits for a scheduled reload before it continues with the old configuration.
 
-Files load at once. A credential plugin may take a minute, but it is started up to a minute before its credential
-expires, so the old credential is usually still valid.
+One second is enough to read files. A credential plugin can take a minute, but the plugin is started up to a minute
+before its credential expires. A request that stops waiting can therefore usually still use the old credential.
 """
 
 
@@ -36,7 +36,7 @@ class _Loading:
 
 
 class Credentials:
-    """Holds the current endpoint of one client. Thread-safe.
+    """Holds the current `Endpoint` of one client, which is its server, connections and credentials. Thread-safe.
 
     The constructor loads the configuration, and raises ConfigError if that fails.
     """
@@ -62,8 +62,9 @@ class Credentials:
     def current(self, timeout: float | None) -> Endpoint:
         """Return the endpoint, after reloading it if a reload is due.
 
-        This method waits for the reload for at most `timeout` seconds, and never for more than 1 s. An urgent request
-        does not wait at all. If the reload fails or takes longer, the old endpoint is returned, which may still work.
+        This method waits for the reload for at most `timeout` seconds, and never for more than 1 s. An urgent request,
+        such as a Lease renewal, does not wait at all. If the reload fails or does not finish in time, this method
+        returns the old endpoint, which might still work.
         """
         expires = self._endpoint.expires
         if expires is not None and time.monotonic() >= expires:
@@ -78,8 +79,8 @@ class Credentials:
         `failed` is the endpoint that the request used, and `failure` is its error. Each type of error causes at most
         one reload in 5 s, no matter how many requests fail.
 
-        Raises ConfigError if the reload fails. Raises TimeoutError if the reload takes more than `timeout` seconds, in
-        which case it continues in the background.
+        Raises ConfigError if the reload fails. Raises TimeoutError if the reload takes more than `timeout` seconds. The
+        reload then continues in the background.
         """
         if failed.expires is None:
             return False
@@ -108,7 +109,7 @@ class Credentials:
             endpoint = self._source.load(before, failure)
         except ConfigError as error:
             loading.error = error
-        # The official client's loader may raise any exception, and the waiting requests must still learn about it.
+        # The official client's loader may raise any exception. The requests that wait for the reload must get it too.
         except Exception as error:  # noqa: BLE001 - reported to the waiting requests
             loading.error = ConfigError(f"loading the configuration failed: {type(error).__name__}: {error}")
         again = time.monotonic() + _PAUSE
@@ -122,7 +123,8 @@ class Credentials:
                 self._not_before[type(failure)] = again
         if endpoint.pool is not before.pool:
             _log.info("the client configuration has changed; new connections use the new address and certificates")
-            before.pool.reset()  # do not close the old pool, because another thread may be about to use it
+            # Reset the old pool instead of closing it, because another thread may be about to use it.
+            before.pool.reset()
         loading.done.set()
 
     def _log(self, error: ConfigError | None) -> None:

@@ -1,6 +1,7 @@
 """`Dialer`: opens connections to a `Server`, directly or through a proxy, and with TLS if its URL asks for that.
 
-All steps of connecting share the deadline of one `Exchange`. Another thread can abort any step except the DNS lookup.
+All steps of connecting share the deadline of the request, which is held by its `Exchange`. Another thread can abort any
+step except the DNS lookup.
 """
 
 from __future__ import annotations
@@ -45,8 +46,8 @@ class Server:
     :param verify: check the server's certificate
     :param tls_server_name: the server name to send in the TLS handshake and to expect in the certificate; by default
         the host in `url`
-    :param assert_hostname: as in the official client, a different name to expect in the certificate, or False to accept
-        any name
+    :param assert_hostname: a name to expect in the certificate instead of the server name, or False to accept any name.
+        The official client has a setting of the same name
     """
 
     url: str
@@ -98,7 +99,7 @@ class Dialer:
         self.address = Address.of(server.url)
         self._first_hop = self.address if server.proxy is None else Address.of(server.proxy.url)
         self.is_forwarded = self._proxy is not None and self.address.scheme == "http" and not self._uses_socks
-        """Whether the proxy forwards each request instead of tunnelling. HTTP proxies do this for http:// servers."""
+        """Whether the proxy forwards each request instead of tunnelling, as HTTP proxies do for http:// servers."""
         self._contexts: list[ssl.SSLContext] = []
         if self.address.scheme == "https":
             self._contexts.append(server.certificates.context(verify=server.verify))
@@ -117,9 +118,10 @@ class Dialer:
         return self._first_hop.scheme.startswith("socks")
 
     def connect(self, exchange: Exchange) -> Connection:
-        """Open a new connection within the deadline of `exchange`, which can also abort it. Raises OSError.
+        """Open a new connection for the request `exchange`, within the request's deadline. Raises OSError.
 
-        If the server's certificate cannot be verified, each of `Certificates.fallback_contexts` is tried in turn.
+        Aborting `exchange` also aborts the attempt. If the server's certificate cannot be verified, connecting is
+        retried with each of `Certificates.fallback_contexts`, each of which trusts a single certificate authority.
         """
         errors: list[ssl.SSLCertVerificationError] = []
         contexts: Sequence[ssl.SSLContext | None] = self._contexts
@@ -128,7 +130,8 @@ class Dialer:
                 return self._connect(exchange, context)
             except ssl.SSLCertVerificationError as error:
                 errors.append(error)
-        # A signature failure only means that we tried the wrong certificate authority, so prefer any other error.
+        # A signature failure only means that we tried the wrong certificate authority. Any other error says more about
+        # the cause, so raise such an error if there is one.
         raise next((error for error in errors if error.verify_code != _SIGNATURE_FAILURE), errors[0])
 
     def _connect(self, exchange: Exchange, context: ssl.SSLContext | None) -> Connection:
@@ -184,9 +187,9 @@ class Dialer:
         return sock
 
     def _pass_proxy(self, exchange: Exchange, connection: Connection, proxy: Proxy) -> None:
-        """Set up a connection to a proxy for use with the server.
+        """Prepare a connection to a proxy so that it can carry requests to the server.
 
-        Start TLS if it is an HTTPS proxy. Then ask for a tunnel, unless the proxy forwards each request.
+        Start TLS if the proxy is an HTTPS proxy. Then ask for a tunnel, unless the proxy forwards each request.
         """
         if self._proxy_context is not None:
             connection.start_tls(

@@ -42,7 +42,7 @@ def translate(
     *,
     is_write: bool,
 ) -> RequestError:
-    """Translate `raised`, the exception that ended `exchange`, into a `RequestError`."""
+    """Translate the exception `raised` into a `RequestError`. `exchange` records how far the failed request got."""
     chain = list(_chain(raised))
     maybe_applied = is_write and exchange.sent and not _is_client_rejected(chain)
     if isinstance(raised, InvalidResponse):

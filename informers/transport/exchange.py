@@ -1,8 +1,8 @@
 """`Exchange`: the deadline of one request and its response. `Cancellation` aborts exchanges from another thread.
 
-If each read had its own timeout, a server that sends a byte now and then could keep a request alive forever. So all
-waits of a request end at one deadline. An exchange also records how far the request has progressed, so that an error
-can say at which stage it failed.
+If each read had its own timeout, a server that sends a byte now and then could keep a request alive forever. To prevent
+that, all waits of a request end at one deadline. An exchange also records how far the request has progressed, so that
+an error can say at which stage the request failed.
 """
 
 from __future__ import annotations
@@ -26,7 +26,8 @@ class Exchange:
         self.pace: float | None = None
         """The minimum download rate in bytes per second, if any.
 
-        Each `pace` bytes received extend the deadline by one second, so a response that arrives faster never times out.
+        The deadline is extended by one second for each `pace` bytes received. A response that arrives faster than this
+        rate therefore never times out.
         """
         self.connected = False
         """Whether the connection is established, including TLS."""
@@ -64,7 +65,10 @@ class Exchange:
             self._socket = sock
 
     def connect(self, sock: socket.socket, address: Any) -> None:
-        """Connect a socket. `abort` interrupts the attempt, but this method may then return without an error."""
+        """Connect a socket, in a way that `abort` can interrupt.
+
+        After an interruption, this method might return without raising an error.
+        """
         self.attach(sock)
         sock.settimeout(self.remaining())
         sock.connect(address)
@@ -88,8 +92,8 @@ class Cancellation:
 
     A request belongs to the group if it is made inside `Transport.cancel_scope` with this cancellation.
 
-    If `pace` (bytes per second) is given, each `pace` bytes of a response extend the deadline of the request by one
-    second. A request then times out only if its response stalls or arrives too slowly.
+    If `pace` (bytes per second) is given, the deadline of a request is extended by one second for each `pace` bytes
+    received. A request then times out only if its response stalls or arrives too slowly.
     """
 
     def __init__(self, pace: float | None = None) -> None:
@@ -99,7 +103,7 @@ class Cancellation:
         self.cancelled = threading.Event()
 
     def cancel(self) -> None:
-        """Abort the requests in flight; later ones are aborted as they connect. Does not block. Idempotent."""
+        """Abort the requests in flight, and make later requests abort when they connect. Does not block. Idempotent."""
         with self._lock:
             self.cancelled.set()
             exchanges = [*self._exchanges]
@@ -107,7 +111,7 @@ class Cancellation:
             exchange.abort()
 
     def add(self, exchange: Exchange) -> None:
-        """Add an exchange to the group, and abort it at once if `cancel` has already been called."""
+        """Add a request to the group that `cancel` aborts. If `cancel` was already called, abort the request now."""
         exchange.pace = self._pace
         with self._lock:
             self._exchanges.add(exchange)
@@ -116,7 +120,11 @@ class Cancellation:
             exchange.abort()
 
     def discard(self, exchange: Exchange) -> None:
-        """Remove an exchange that has ended, or that has become an open stream which its reader will close."""
+        """Remove a request from the group that `cancel` aborts.
+
+        This method is called when the request has ended, or when its response has become an open stream, such as a
+        watch. The reader of a stream is responsible for closing it.
+        """
         exchange.pace = None
         with self._lock:
             self._exchanges.discard(exchange)

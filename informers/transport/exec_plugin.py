@@ -62,7 +62,7 @@ class ExecPlugin:
         self.renew_at: float | None = None
         """The `time.monotonic` time at which to run the plugin again.
 
-        If it is None, the credential is used until the server rejects it.
+        If this time is None, the credential is used until the server rejects it.
         """
         self._credential: ExecCredential | None = None
         self._inputs: tuple[object, ...] = ()
@@ -72,9 +72,9 @@ class ExecPlugin:
     ) -> ExecCredential:
         """Return the credential, and run the plugin first if necessary. Raises ConfigError if the plugin fails.
 
-        Running the plugin blocks for at most 60 s. `cluster` (see `cluster_info`) is passed to the plugin if its
-        configuration sets provideClusterInfo. A relative command path is resolved against `directory`. If a request
-        with the previous credential has failed, `failure` is its error.
+        Running the plugin blocks for at most 60 s. If `plugin` sets provideClusterInfo, the plugin receives `cluster`,
+        which is a result of `cluster_info`. A relative command path is resolved against `directory`. If a request with
+        the previous credential has failed, `failure` is the error of that request.
         """
         inputs = (plugin, cluster if plugin.provide_cluster_info else None, directory)
         known = self._credential
@@ -88,7 +88,8 @@ class ExecPlugin:
 def _is_rejection(failure: InformersError | None, credential: ExecCredential) -> bool:
     """Return whether `failure` may mean that the server rejected the credential.
 
-    A TLS error counts only for a client certificate, which the server can reject during the handshake.
+    A TLS error counts as a rejection only if the credential includes a client certificate, because a token is not
+    checked during the TLS handshake.
     """
     return isinstance(failure, ApiError) or (isinstance(failure, TlsError) and bool(credential.client_key_data))
 
@@ -116,8 +117,8 @@ def cluster_info(cluster: Cluster, authority: bytes | None) -> dict[str, Any]:
 
 
 def _run(plugin: ExecConfig, cluster: Mapping[str, Any] | None, directory: Path) -> ExecCredential:
-    # Leave options out of error messages. A user may have put them in `command` instead of `args`, and they may be
-    # secret.
+    # Show only the program's name in error messages. A user might have put options into `command` instead of `args`,
+    # and those options might contain secrets.
     where = f"exec plugin {plugin.command.partition(' -')[0]}"
     interactive = plugin.interactive_mode != "Never" and os.isatty(0)
     if plugin.interactive_mode == "Always" and not interactive:

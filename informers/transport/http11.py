@@ -1,7 +1,8 @@
 """The messages of HTTP/1.1 (RFC 9112): `encode_request` and `ResponseParser`. No I/O.
 
-httptools does the parsing. This module adds three things that a client needs: it skips interim responses, it finds the
-end of a response where that depends on the request method or on the connection closing, and it limits the header size.
+httptools does the parsing. This module adds three things that a client needs. It skips interim responses, and it limits
+the size of the headers. It also finds the end of a response in two cases that httptools cannot decide: when the request
+method rules out a body, and when the body ends because the connection closes.
 """
 
 from __future__ import annotations
@@ -67,7 +68,7 @@ class ResponseParser:
         self._headers: dict[bytes, bytes] = {}
         self._pieces: list[bytes] = []
         self._bytes_without_body = 0
-        # This callback runs for each event of a watch, so it is a built-in method and not a slower Python function.
+        # httptools calls `on_body` for each event of a watch. A built-in method is faster than a Python function.
         self.on_body = self._pieces.append
         self._parser = httptools.HttpResponseParser(self)
         # Go accepts these deviations from the standard. We do too, so that we work with the same proxies as kubectl.
@@ -123,8 +124,8 @@ class ResponseParser:
     def _end(self) -> None:
         """Handle the end of the connection.
 
-        This completes a body that has neither Content-Length nor Transfer-Encoding (RFC 9112, section 6.3). Any other
-        response is truncated, and ConnectionResetError is raised.
+        If the response has neither Content-Length nor Transfer-Encoding, the end of the connection completes its body
+        (RFC 9112, section 6.3). Any other response has been truncated, so ConnectionResetError is raised.
         """
         if not self.status:
             raise ConnectionResetError("the server has closed the connection without a response")

@@ -20,8 +20,8 @@ class Impersonation:
     :param groups: the user's groups
     :param uid: the user's UID
     :param extra: further attributes for authorizers, each with one value or several
-    :raises ValueError: if `user` is blank, because the server would then not impersonate anyone, or if a value contains
-        control characters
+    :raises ValueError: a value contains control characters, or `user` is blank. With a blank user, the server would not
+        impersonate anyone
     """
 
     user: str

@@ -62,7 +62,7 @@ class KubeconfigSource:
         try:
             return self._load(previous, failure)
         except ConfigError as error:
-            # Keep the original cause, so that the traceback shows one ConfigError instead of two.
+            # Chain the new error to the cause of `error`, so that the traceback shows one ConfigError instead of two.
             raise ConfigError(f"kubeconfig {self._path}: {error}") from error.__cause__
         except (OSError, ValueError) as error:
             raise ConfigError(f"kubeconfig {self._path}: {error}") from error
@@ -150,16 +150,20 @@ class _File:
         self.document: dict[str, Any] = document or {}
 
     def read(self, name: str, path: str) -> bytes:
-        """Read the file that the field `name` refers to."""
+        """Read the file at `path`. `name` is the kubeconfig field that contains the path, for the error message."""
         try:
             return Path(os.path.normpath(self.path.parent / path)).read_bytes()
         except OSError as error:
-            # A common mistake is to put the token or key itself where its path belongs, so do not quote such values.
+            # A common mistake is to put the token or key itself where its path belongs. Do not quote a path that might
+            # be such a secret.
             shown = "its file" if name in ("tokenFile", "client-key") or len(path) > 255 else path
             raise ConfigError(f"{name}: cannot read {shown}: {error.strerror}") from None
 
     def read_pem(self, name: str, path: str, data: str) -> bytes | None:
-        """Return a certificate or key, given the values of the fields ``NAME`` and ``NAME-data``."""
+        """Return a certificate or key, either from the file at `path` or from the base64 text `data`.
+
+        `path` is the value of the kubeconfig field `name`, and `data` is the value of the matching ``-data`` field.
+        """
         if path and data:
             raise ConfigError(f"{name} cannot be combined with {name}-data")
         if path:
@@ -185,7 +189,8 @@ def _rewrite(path: Path, content: bytes) -> None:
 
     The change is atomic if a new file can be renamed over the old one. Otherwise the file is overwritten in place.
     """
-    # Opening for writing fails for a read-only file. Such a file must not be replaced by a rename either.
+    # Open the file for writing first, so that a read-only file causes an error. The rename below would replace even a
+    # read-only file.
     with path.open("r+b") as original:
         owner = os.fstat(original.fileno())
     try:
@@ -202,8 +207,8 @@ def _rewrite(path: Path, content: bytes) -> None:
     except OSError as error:
         if error.errno not in (errno.EACCES, errno.EPERM, errno.EROFS, errno.EBUSY):
             raise
-        # The file cannot be replaced, for example because it is mounted into a container. Overwrite it in place,
-        # because the old refresh token in it may no longer be valid.
+        # The file cannot be replaced, for example because it is mounted into a container. Overwrite it in place instead
+        # of giving up, because the old refresh token in the file might no longer be valid.
         path.write_bytes(content)
 
 
@@ -221,7 +226,10 @@ class _Identity:
 
 
 def _server_url(server: str) -> tuple[str, Login | None]:
-    """Parse the address of a cluster. ``host:port`` means plain HTTP, even if a certificate authority is configured."""
+    """Parse the address of a cluster.
+
+    An address without a scheme, such as ``host:port``, means plain HTTP, even if a certificate authority is configured.
+    """
     return split_url(server if "/" in server.removesuffix("/") else f"http://{server}", "server")
 
 
@@ -256,13 +264,14 @@ def _authorization(user: User, file: _File) -> str | None:
 def _with_oidc_token(identity: _Identity, fields: dict[str, Any], file: _File) -> _Identity:
     """Return `identity` with the ID token of the oidc auth provider added.
 
-    `fields` is the provider's config inside the document of `file`. If the token has expired, it is refreshed, the new
-    tokens are stored in `fields`, and the file is saved.
+    `fields` is the dict in `file.document` that holds the provider's ``config``. If the token has expired, it is
+    refreshed, the new tokens are stored in `fields`, and the file is saved.
     """
     config = OidcConfig.parse(fields, "oidc")
     if config.seconds_left(time.time()) <= 0:
         data = config.idp_certificate_authority_data
-        # kubectl resolves this path against the working directory, unlike all other paths in a kubeconfig.
+        # Like kubectl, resolve idp-certificate-authority against the working directory. All other paths in a kubeconfig
+        # are relative to the kubeconfig file.
         path = "" if data or not config.idp_certificate_authority else os.path.abspath(config.idp_certificate_authority)
         fields |= refresh_tokens(config, file.read_pem("idp-certificate-authority", path, data))
         config = OidcConfig.parse(fields, "oidc")

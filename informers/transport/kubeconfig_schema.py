@@ -54,8 +54,8 @@ def _known_fields(value: object, schema: msgspec.inspect.Type) -> object:
         case msgspec.inspect.StructType(fields=fields), dict(given):
             known = {field.encode_name: field.type for field in fields}
             for name in sorted(given.keys() - known):
-                # A misplaced comma or a missing space can turn a secret into a key without a value. So quote the key
-                # only if it has a value and looks like a field name.
+                # A misplaced comma or a missing space can make YAML parse a secret as a mapping key without a value. To
+                # avoid revealing a secret, quote the key only if it has a value and looks like a field name.
                 shown = f" {name!r}" if given[name] is not None and _FIELD_NAME.fullmatch(name) else ""
                 raise msgspec.ValidationError(f"unsupported field{shown} (supported: {', '.join(known)})")
             return {name: _known_fields(item, known[name]) for name, item in given.items() if item is not None}

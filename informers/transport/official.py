@@ -26,7 +26,7 @@ class ApiClientSource:
     """Loads the configuration of an official `ApiClient`, but does not share that client's connection pool.
 
     A reload reads only the certificate files again, because we do not know where the other settings came from. The
-    token is refreshed by the refresh hook of the official configuration.
+    token is refreshed by the refresh hook in ``api_client.configuration``.
     """
 
     def __init__(self, api_client: ApiClient) -> None:
@@ -42,7 +42,7 @@ class ApiClientSource:
     def load(self, previous: Endpoint | None = None, failure: InformersError | None = None) -> Endpoint:
         """See `EndpointSource.load`."""
         official: Any = self._configuration
-        # `split_url` rejects a host without a scheme, to which the token would be sent in clear text.
+        # `split_url` rejects a host without a scheme, because the token would be sent to such a host in clear text.
         url, _ = split_url(official.host, "host")
         server = Server(
             url,
@@ -56,8 +56,9 @@ class ApiClientSource:
         return replace(make_endpoint(server, None, previous, failure), headers=self._authorization)
 
     def _authorization(self) -> Mapping[str, str]:
-        # `auth_settings` calls the refresh hook, which changes the configuration in place, so it needs the lock. A
-        # refresh can be slow, so an urgent request uses the previous headers instead of waiting for the lock.
+        # `auth_settings` calls the token refresh hook, which changes the configuration in place, so the call needs the
+        # lock. A refresh can be slow. An urgent request, such as a Lease renewal, therefore uses the previous headers
+        # instead of waiting for the lock.
         last = self._last_headers
         if not self._lock.acquire(blocking=last is None or not is_urgent()):
             return last or {}
@@ -71,7 +72,7 @@ class ApiClientSource:
 
 
 def _proxy(configuration: Any, url: str) -> Proxy | None:
-    """Return the proxy that an official configuration has for the server at `url`."""
+    """Return the proxy for the server at `url`, according to the configuration of the official client."""
     if not (address := configuration.proxy):
         return None
     proxy = Proxy.parse(address if "://" in address else f"http://{address}", "proxy")
@@ -82,7 +83,7 @@ def _proxy(configuration: Any, url: str) -> Proxy | None:
 
 
 def _certificates(configuration: Any) -> Certificates:
-    """Read the certificate files that an official configuration names."""
+    """Read the certificate files that are named in the configuration of the official client."""
     if urlsplit(configuration.host).scheme != "https":
         return Certificates()
     files = (configuration.ssl_ca_cert, configuration.cert_file, configuration.key_file)

@@ -27,7 +27,7 @@ _LONGEST_RESPONSE = 1 << 20
 
 
 class OidcConfig(Section):
-    """The ``config`` of the provider."""
+    """The ``config`` of the oidc auth provider in a kubeconfig."""
 
     idp_issuer_url: str
     client_id: str
@@ -36,10 +36,10 @@ class OidcConfig(Section):
     refresh_token: str = ""
     idp_certificate_authority: str = ""
     idp_certificate_authority_data: str = ""
-    extra_scopes: str = ""  # only the program that logs in uses this field; a refresh keeps the existing scopes
+    extra_scopes: str = ""  # unused here: scopes are requested at login, and a token refresh keeps them
 
     def seconds_left(self, now: float) -> float:
-        """Return for how many seconds after the Unix time `now` the ID token can be used.
+        """Return the seconds for which the ID token remains usable, counted from the Unix time `now`.
 
         Raises ConfigError if the token is not a JSON web token.
         """
@@ -80,7 +80,7 @@ def _request(
 ) -> tuple[int, dict[str, Any]]:
     """Send a GET request, or a POST request if `form` is given.
 
-    Return the status and the JSON object in the response. The object is empty unless the status is 200.
+    Return the status code and the decoded JSON body. If the status is not 200, an empty dict replaces the body.
     """
     address, _ = split_url(url, "oidc: token_endpoint")
     method, body = ("POST", urlencode(form).encode()) if form else ("GET", None)

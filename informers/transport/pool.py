@@ -27,8 +27,9 @@ class Pool:
         if server.proxy is not None and self._dialer.is_forwarded:
             self._prefix = f"http://{address.authority}{address.path}"
             self._headers |= server.proxy.headers
-        # Urgent requests have their own connections. Other requests can leave connections idle for a long time, and a
-        # load balancer may silently drop those. An urgent request would lose a whole timeout on each dead connection.
+        # Urgent requests, such as Lease renewals, have their own connections. The connections of other requests can
+        # stay idle for so long that a load balancer silently drops them. If an urgent request used such a connection,
+        # it would wait for its whole timeout.
         self._idle, self._idle_for_urgent = _IdleConnections(), _IdleConnections()
         after_fork(self, Pool.reset)
 
@@ -46,6 +47,7 @@ class Pool:
 
         The caller has to release or close the response. Nothing is retried, and no redirect is followed.
 
+        :param exchange: the state of this request, including its deadline
         :param is_stream: the response is long-lived, like a watch, so its connection will not return to the pool
         """
         given = dict(headers)
@@ -53,8 +55,9 @@ class Pool:
         request = encode_request(method, self._prefix + target, [*defaults, *headers], body)
         exchange.remaining()
         idle = self._idle_for_urgent if is_urgent() else self._idle
-        # An urgent stream, such as the watch of a Lease, opens a new connection. That leaves the idle connection for
-        # the next renewal of the Lease, which cannot afford the two extra round trips of connecting.
+        # A stream never returns its connection to the pool. An urgent stream, such as the watch of a Lease, therefore
+        # opens a new connection and leaves the idle one for the next renewal of the Lease. A renewal cannot afford the
+        # two extra round trips of connecting.
         connection = None if is_stream and is_urgent() else idle.take()
         connection = connection or self._dialer.connect(exchange)
         try:
@@ -72,7 +75,8 @@ class Pool:
     def drop_idle(self) -> None:
         """Use new connections for requests that are not urgent.
 
-        Unlike `reset`, this method keeps the connections of urgent requests, which never stay idle for long.
+        Unlike `reset`, this method keeps the connections of urgent requests, such as Lease renewals. Those connections
+        never stay idle for long.
         """
         old, self._idle = self._idle, _IdleConnections()
         old.close()

@@ -1,8 +1,8 @@
 """`Proxy`: an HTTP, HTTPS or SOCKS5 proxy, and the environment variables that choose one.
 
 The variables are interpreted as kubectl interprets them (with Go's package httpproxy). We do not use `urllib.request`,
-because its rules differ. It prefers the lower-case variables, it reads $ALL_PROXY and the system's settings, and it
-supports neither wildcards nor networks in $NO_PROXY.
+because its rules differ. `urllib.request` prefers the lower-case variables, reads $ALL_PROXY and the system's settings,
+and supports neither wildcards nor networks in $NO_PROXY.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class Proxy:
 
     @classmethod
     def parse(cls, url: str, setting: str) -> Self:
-        """Parse a URL, which may contain a login. Raises a ConfigError that names `setting`."""
+        """Parse a URL, which may contain a login. If it is invalid, raise a ConfigError that names `setting`."""
         return cls(*split_url(url, setting, ("http", "https", "socks5", "socks5h")))
 
     @property
@@ -51,7 +51,10 @@ class Proxy:
 
 
 def environment_proxy(url: str) -> Proxy | None:
-    """Return the proxy that $HTTPS_PROXY or $HTTP_PROXY, and $NO_PROXY, choose for a server. Raises ConfigError."""
+    """Return the proxy for the server at `url`, according to $HTTPS_PROXY, $HTTP_PROXY and $NO_PROXY.
+
+    Raises ConfigError if the proxy variable is invalid or not allowed.
+    """
     server = urlsplit(url)
     name = f"{server.scheme.upper()}_PROXY"
     proxy = _getenv(name)

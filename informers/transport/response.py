@@ -1,4 +1,4 @@
-"""`Response`: reads the response to one request from a connection. Requests, watches and commands all use it."""
+"""`Response`: reads one HTTP response from a connection, for an ordinary request, a watch or a command in a pod."""
 
 from __future__ import annotations
 
@@ -15,7 +15,8 @@ class Response:
 
     Reading raises the errors of `Connection.receive` and `ResponseParser.feed`.
 
-    :param method: the HTTP method of the request, which must already have been passed to `connection.send`
+    :param exchange: the state of the request, including its deadline
+    :param method: the HTTP method of the request. The request must already have been passed to `connection.send`
     :param reuse: called by `release` with the connection, if the connection can carry another request
     """
 
@@ -58,9 +59,14 @@ class Response:
             return body.getvalue()
 
     def release(self) -> None:
-        """Return the connection to its pool if the response is complete, and close it otherwise. Call it only once."""
+        """Return the connection to its pool if the response is complete, and otherwise close the connection.
+
+        Call this method only once.
+        """
         if self._parser.is_complete and self._parser.keeps_alive and not self.connection.is_sending:
-            self.exchange.detach()  # detach first, so that a late abort cannot hit the next request on this connection
+            # Detach the socket from this request first. Otherwise a late abort of this request could shut down the
+            # socket while the next request uses it.
+            self.exchange.detach()
             self._reuse(self.connection)
         else:
             self.close()

@@ -1,7 +1,7 @@
 """`Certificates`: creates TLS contexts from certificates in memory.
 
 The certificate files are read once, when the configuration is loaded. If they were read for each new connection, a
-working client could no longer connect after they have been deleted or replaced.
+working client could no longer connect once the files have been deleted or replaced.
 """
 
 from __future__ import annotations
@@ -23,7 +23,10 @@ from informers.errors import ConfigError
 _SHARED_MEMORY = "/dev/shm"
 _PEM_CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----")
 _GO_CIPHERS = "@SECLEVEL=1:ECDHE+AESGCM:ECDHE+CHACHA20:ECDHE+AES"
-"""The TLS 1.2 key exchanges and ciphers that Go uses. Security level 1 allows RSA keys from 1,024 bits, as Go does."""
+"""The TLS 1.2 key exchanges and ciphers that Go uses.
+
+OpenSSL's security level 1 allows RSA keys of 1,024 bits or more, as Go does.
+"""
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -64,8 +67,8 @@ class Certificates:
         """Create a separate context for each certificate authority that has the same subject as another authority.
 
         A bundle contains such authorities during a CA rotation. If the certificates have no key identifiers, OpenSSL
-        checks the server's certificate only against the first authority with a matching subject. Go tries them all, and
-        these contexts let us do the same.
+        checks the server's certificate only against the first authority with a matching subject. Go tries all matching
+        authorities. To do the same, `Dialer` tries these contexts one after another.
         """
         if self.authority is None:
             return []
@@ -90,7 +93,7 @@ class Certificates:
 
 
 def _load_authority(context: ssl.SSLContext, authority: str | bytes) -> None:
-    """Trust the certificates of a bundle. Like Go, skip those that cannot be parsed."""
+    """Make `context` trust the certificates in `authority`. Like Go, skip certificates that cannot be parsed."""
     for certificate in _PEM_CERTIFICATE.findall(authority) if isinstance(authority, str) else [authority]:
         with suppress(ssl.SSLError, ValueError):
             context.load_verify_locations(cadata=certificate)
@@ -100,9 +103,9 @@ def _load_authority(context: ssl.SSLContext, authority: str | bytes) -> None:
 
 @contextmanager
 def _as_file(content: bytes) -> Iterator[str]:
-    """Write a certificate or key to a private temporary file while the block runs, because OpenSSL only reads files.
+    """Write a certificate or key to a private temporary file, and yield its path. The file is deleted afterwards.
 
-    The file is in shared memory if the system has it.
+    The file is needed because `load_cert_chain` accepts only paths. It is created in shared memory if possible.
     """
     directory = _SHARED_MEMORY if os.access(_SHARED_MEMORY, os.W_OK) else None
     # A NamedTemporaryFile would not work on Windows, where OpenSSL could not open it a second time.

@@ -1,8 +1,8 @@
 """`TlsSession`: encrypts and decrypts the bytes of one connection. No I/O.
 
-We do not use `ssl.SSLSocket`, for two reasons. It cannot be nested inside another TLS connection, which an HTTPS proxy
-requires. It also needs two system calls for each TLS record, and a record has at most 16 KiB. A session on memory
-buffers has neither problem. asyncio and trio use the module `ssl` in the same way.
+We do not use `ssl.SSLSocket`, for two reasons. First, an HTTPS proxy requires one TLS connection inside another, and
+an `SSLSocket` cannot be nested. Second, an `SSLSocket` needs two system calls for each TLS record, and a record has at
+most 16 KiB. A session on memory buffers has neither problem. asyncio and trio use the module `ssl` in the same way.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ class TlsSession:
     def handshake(self, received: bytes) -> bool:
         """Continue the handshake with the received bytes, and return whether the handshake is complete.
 
-        After each call, call `encrypt` to get the handshake bytes that must be sent to the server.
+        After each call of this method, call `encrypt` to get the handshake bytes that must be sent to the server.
 
         :raises ssl.SSLError: the handshake has failed
         """

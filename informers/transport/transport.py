@@ -2,10 +2,11 @@
 
 Redirects are not followed. A request is retried in two cases:
 
-- The server asks for a retry, with status 429 or 503 and a Retry-After header. Both mean that the request was not
-  processed. The request is then retried within its deadline, unless the caller has its own backoff, as informers do.
-- The request failed with 401 or could not connect, and reloading the configuration produced different credentials,
-  certificates or a different address. The request is then retried once.
+- The server asks for a retry, with status 429 or 503 and a Retry-After header. Such a response means that the request
+  was not processed. The request is then retried within its deadline, unless the caller has its own backoff, as
+  informers do.
+- The request fails with 401 or cannot connect. The configuration is then reloaded. If the credentials, the certificates
+  or the address have changed, the request is retried once.
 
 Each attempt is reported to `on_request`. A network or TLS failure becomes a `TransportError`, which names the address
 and says whether a write may have been applied (see `error_mapping.py`).
@@ -95,7 +96,7 @@ class Call:
 class RequestTrace:
     """One attempt of a request, for `on_request`. Never contains headers, bodies or credentials.
 
-    `seconds` is the time from connecting until the response was read. For a watch, it ends when the headers were read.
+    `seconds` is the time from connecting until the response was read, or for a watch, until the headers were read.
     If there was no response, `status` is None and `error` says why. `attempt` counts from 1 within one call.
     `received_bytes` is the size of the body before it is decompressed.
     """
@@ -171,9 +172,10 @@ class Transport:
         return answer
 
     def open(self, call: Call, timeout: float | None) -> Response:
-        """Send a request and read the response headers, within `timeout` seconds. Pass the response to `forget` later.
+        """Send a request and read the response headers, within `timeout` seconds.
 
-        The body has no deadline, unless the caller sets one in the response's exchange.
+        Reading the body has no deadline, unless the caller sets one with ``response.exchange.set_timeout``. The caller
+        must eventually close the response by passing it to `forget`.
         """
         answer = self._perform(call, timeout, stream=True)
         assert isinstance(answer, Response)
@@ -189,8 +191,8 @@ class Transport:
     def cancel_scope(self, cancellation: Cancellation) -> Iterator[None]:
         """Let `cancellation` abort the requests that this thread makes inside the block.
 
-        These requests are not retried when the server is overloaded. The caller must back off itself, for at least the
-        `retry_after` of the error.
+        Requests inside the block are not retried when the server is overloaded. The caller must do its own backoff, and
+        wait for at least the `retry_after` of the error.
         """
         self._thread_local.cancellation = cancellation
         try:
@@ -203,13 +205,13 @@ class Transport:
         return found
 
     def failure(self, raised: Exception, exchange: Exchange, call: Call) -> InformersError:
-        """Translate `raised`, the exception that ended an exchange, into the error to raise to the caller."""
+        """Translate `raised`, the exception that ended a request, into the error to raise to the caller."""
         if self._closed:
             return ClientClosed(f"the client of {self.server} was closed during {call.method} {call.path}")
         return translate(raised, exchange, self.server, call.verb, call.resource, call.key, is_write=call.is_write)
 
     def drop_idle_connections(self) -> None:
-        """Use new connections for the next requests, except for urgent ones."""
+        """Use new connections for the next requests. Urgent requests, such as Lease renewals, keep theirs."""
         self._credentials.endpoint.pool.drop_idle()
 
     def close(self) -> None:
@@ -337,7 +339,8 @@ class Transport:
             if span:
                 span.end(status, error)  # the span of a watch ends here too, as soon as the headers have arrived
             self._trace(call, endpoint.server + target, attempt, time.monotonic() - started, status, error, received)
-            error = None  # break the cycle between the error's traceback and this frame, which keeps the response alive
+            # The error's traceback refers to this frame. Break that reference cycle, or it would keep `response` alive.
+            error = None
 
     def _headers_for(self, endpoint: Endpoint, call: Call) -> list[tuple[str, str]]:
         encoding = "identity" if endpoint.settings and endpoint.settings.disable_compression else "gzip"
@@ -407,7 +410,7 @@ class Transport:
 def _encode_query(call: Call) -> str:
     """Return the URL-encoded query of a call. Writes repeat the same few queries, so their encoding is cached."""
     query = call.query or {}
-    # An exec request has no body, so its query, which may contain secrets, is never cached.
+    # Only requests with a body use the cache. This excludes exec requests, whose query may contain secrets.
     is_repeated = call.body is not None and call.verb != "raw"
     return _encode_cached(tuple(query.items())) if is_repeated else urlencode(query, doseq=True)
 

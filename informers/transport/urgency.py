@@ -1,8 +1,8 @@
 """`urgent`: marks requests that must not wait behind the other requests of their client, such as those for a Lease.
 
-Urgent requests bypass the client's rate limit and use their own connections. While credentials are being renewed, they
-do not wait but use the old credentials, which may still be valid. controller-runtime gives leader election a separate
-client for the same purpose.
+Urgent requests bypass the client's rate limit and use their own connections. While credentials are being renewed,
+urgent requests do not wait but use the old credentials, which may still be valid. controller-runtime gives leader
+election a separate client for the same purpose.
 """
 
 from __future__ import annotations

@@ -21,7 +21,7 @@ let state;
 let runs = recorded ? [shown] : [null, null], end = shown.end;
 let now = Infinity, playing = false, frameTime = 0;
 
-/** Return two renew deadlines to compare: the given one, and one on the other side of the lease duration. */
+/** Return two renew deadlines to compare, including the given one: one below the lease duration, and one not below. */
 function compared({lease, renew}) {
   return renew < lease ? [renew, lease + 5] : [Math.max(1, Math.floor(lease * 2 / 3)), renew];
 }
@@ -50,7 +50,7 @@ function handle(fault, side, timeline) {
   input.className = side;
   input.addEventListener("input", () => {
     const time = Number(input.value);
-    // A fault lasts at least two seconds, so a handle that is dragged too close to the other handle pushes it along.
+    // A fault lasts at least two seconds. If one of its two handles is dragged too close, the other handle moves too.
     if (side === "start") {
       fault.start = Math.min(time, end - 2);
       if (fault.end !== null) fault.end = Math.max(fault.end, fault.start + 2);

@@ -8,7 +8,7 @@ const {EFFECTS, REASONS, STATES, STYLE, shown} = JSON.parse(document.getElementB
 
 // -- simulation.py ----------------------------------------------------------------------------------------------------
 
-/** Run the candidates for `end` seconds. Only integers are compared, so clocks are exact. */
+/** Simulate the candidates for `end` seconds. Clock readings are compared as integers, to avoid rounding errors. */
 function simulate(settings, end) {
   const {lease, renew, retry, rates, faults} = settings;
   const names = rates.map((_, index) => `c${index + 1}`), log = [];
@@ -193,7 +193,7 @@ const LETTER = 6.4, LANE = 40, FAULT = 26;
 const escape = text => text.replace(/[&<>"']/g, letter =>
   ({"&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;", "'": "&#x27;"})[letter]);
 
-/** Return the layout in pixels. The time axis runs from `left` to `right`, and the lanes from `top` to `bottom`. */
+/** Return the layout in pixels. The time axis spans `left` to `right`, and the candidates' rows `top` to `bottom`. */
 function frame(run, width) {
   const letters = Math.min(Math.max(...run.names.map(name => name.length)), Math.floor(width / 30));
   const top = 22 + FAULT * faultsOf(run).length;
@@ -214,7 +214,7 @@ function svg(run, width = 720) {
     text(x(time), 12, time ? String(time) : "0 s", ` text-anchor="middle"${attributes}`);
   }
 
-  /** Draw the labels of a lane, which are given in order of importance. A label that does not fit is omitted. */
+  /** Draw the labels of one row, which are given in order of importance. A label that does not fit is omitted. */
   function write(y, labels) {
     const taken = [];
     for (const {start, texts, end} of labels) {
@@ -276,7 +276,7 @@ function svg(run, width = 720) {
     write(y - 12, [...labels, ...spans.map(({start, end, value}) => ({start, end, texts: [STATES[value].slice(2)]}))]);
   }
 
-  /** Draw a notch for each renewal that a candidate makes or sees. */
+  /** Draw a short vertical mark for each renewal of the lease that a candidate makes or sees. */
   function drawNotches(name, {start, end, value}, y) {
     if (value !== "" && value !== "leads") return;
     const renewals = run.log.filter(([who, when, what]) =>

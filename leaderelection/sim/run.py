@@ -50,7 +50,7 @@ class Move(NamedTuple):
     """A description of the change, such as "takes over at 22"."""
     why: str
     since: int
-    """The start of the period that led to this change.
+    """The tick at which the timer that caused this change started.
 
     For a leader that stops, this is the tick of its last renewal. For a candidate that takes over after a wait, this is
     the tick at which it last saw the lease change.
@@ -95,7 +95,8 @@ class SimRecording:
     def states(self, name: str) -> list[Span[str]]:
         """Return the states of a candidate over time.
 
-        A state is "leads", "cut", "paused", a combination such as "leads cut", or "" while the candidate just waits.
+        A state is "leads", "cut" (cut off from the API server), "paused", or a combination such as "leads cut". The
+        state is "" while the candidate just waits.
 
         :param name: one of the names with which the simulation was created
         """
@@ -174,7 +175,7 @@ class SimRecording:
     def safety(self) -> str:
         """Return a sentence that says whether two leaders can overlap with these durations, pauses and clock rates.
 
-        The sentence describes the worst case, so it may report a risk even if no leaders overlapped in this run.
+        The sentence describes the worst case, so it might report a risk even if no leaders overlapped in this run.
         """
         margin, pause = math.floor(self.margin() * 10) / 10, self.longest_pause()
         ordered = self.config.renew_deadline < self.config.lease_duration

@@ -18,7 +18,7 @@ class Fault:
     kind: Literal["cut", "paused"]
     name: str
     start: int
-    """For a pause, the first paused second. For a cut, the last second in which the candidate is still connected."""
+    """For "paused", the first paused second. For "cut", the last second in which the candidate is still connected."""
     end: int | None
     """The first second after the fault, or None if the fault never ends."""
 
@@ -38,7 +38,7 @@ class Scenario:
 
     @property
     def limit(self) -> int:
-        """The number of seconds after which the last fault has no further effect."""
+        """The longest time to simulate, in seconds. By that time, the candidates have reacted to the last fault."""
         last = max((fault.start + 1 if fault.end is None else fault.end for fault in self.faults), default=0)
         reaction = max(self.config.lease_duration, self.config.renew_deadline) + 2 * self.config.retry_period
         return max(40, math.ceil((last + reaction / min(Fraction(1), *self.rates)) / 10) * 10)

@@ -1,9 +1,9 @@
 """`Simulation`: runs candidates in discrete time, using the same `ElectorCore` as the real elector.
 
-Each tick has three phases. First the workers of all leaders act, then all electors run, and finally the leaders are
-counted. Within a phase, the candidates take turns in the order of their names, and paused candidates do nothing. A
-standby sees changes of the lease in every tick, as if it had a watch, but writes only once per retry period. Requests
-take no time unless you configure a delay with `set_store`.
+A *tick* is one simulated second, and has three phases. First the workers of all leaders act, then all electors run, and
+finally the leaders are counted. Within a phase, the candidates take turns in the order of their names, and paused
+candidates do nothing. A candidate that does not lead sees changes of the lease in every tick, as if it had a watch, but
+writes only once per retry period. Requests take no time unless you configure a delay with `set_store`.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from leaderelection.sim.timeline import Timeline
 
 @dataclass(frozen=True)
 class SimConfig(Config):
-    """The durations of a simulation, in ticks.
+    """The durations of a simulation, in ticks of one simulated second.
 
     Unsafe durations are accepted, so that you can see what they lead to. `safe` returns whether the durations are safe.
     """
@@ -53,7 +53,7 @@ class _Store:
         return self.records[max(count - 1 - stale, 0)]
 
     def write(self, write: Write, now: int, *, cas: bool) -> Record | None:
-        """Store the record and return it. With `cas`, return None if the write is based on an outdated version."""
+        """Store the record and return it. With `cas` (compare-and-swap), return None for an outdated write instead."""
         if cas and write.replaces != self.records[-1].version:
             return None
         self.records.append(replace(write.record, version=Version("lease", str(len(self.records)))))
@@ -92,8 +92,8 @@ class _Candidate:
     why: str = field(default="", repr=False)
 
     def clock(self, now: int) -> float:
-        # The result is a Fraction, so that times are exact. It can stand in for a float, because the core only adds and
-        # compares times.
+        # The result is really a Fraction, so that times are exact. A Fraction can stand in for a float here, because
+        # `ElectorCore` only adds and compares times.
         return cast("float", self.reading + self.rate * (now - self.since))
 
 
@@ -134,13 +134,13 @@ class Simulation:
         self.overlap = 0
         """The number of ticks with more than one leader."""
         self.double_acts = 0
-        """The number of extra leaders, summed over all ticks. For example, a tick with three leaders adds 2."""
+        """The number of leaders beyond the first, summed over all ticks. A tick with three leaders adds 2."""
         self.conflicts = 0
         """The number of writes that were rejected because the lease had changed."""
         self.stale_acts = 0
-        """The number of actions that took effect although another candidate held the lease."""
+        """The number of workers' actions that took effect although another candidate held the lease."""
         self.rejected = 0
-        """The number of actions that fencing rejected."""
+        """The number of workers' actions that the resource rejected because they came from an earlier term."""
         self.log: list[SimEvent] = []
         self._candidates = {name: _Candidate(ElectorCore(name, config)) for name in sorted(names)}
         self._store = _Store()
@@ -184,8 +184,8 @@ class Simulation:
         candidate = self._candidate(name)
         if not candidate.cut:
             candidate.cut, candidate.reply = True, None
-            # Date the event at the last tick in which the candidate was connected. If the log already has a later
-            # event, use the time of that event, so that the log stays in order.
+            # The event gets the time of the last tick in which the candidate was connected. If the log already has a
+            # later event, use the time of that event instead, so that the log stays in order.
             self.log.append(SimEvent(name, max([self.now - 1, 0, *(entry.when for entry in self.log[-1:])]), "cut off"))
 
     def heal(self, name: str) -> None:
@@ -366,7 +366,7 @@ class Simulation:
             self._log(candidate, "stops", core.loss)
         if term is not None:
             self._log(candidate, "leads", candidate.why)
-            # A new leader registers its term with the resource before it acts.
+            # A new leader tells the resource its term number before it acts, so that fencing can reject earlier terms.
             self._highest_term = max(self._highest_term, term)
         candidate.logged_term = term
 

@@ -1,7 +1,8 @@
 """Draws a simulation as SVG.
 
-The drawing shows the faults at the top, then one horizontal lane per candidate, and the number of leaders at the
-bottom. Labels above each lane explain why the candidate's state changes.
+The top of the drawing shows the faults, which are the periods in which a candidate is cut off or paused. Below them is
+one horizontal lane per candidate, and the number of leaders is at the bottom. Labels above each lane explain why the
+candidate's state changes.
 
 Each state has its own shape, so the drawing can be read without colours. A thick bar means that the candidate leads,
 and a thin line means that it waits. A dashed line means that it is cut off, and a dotted line means that it is paused.
@@ -56,7 +57,7 @@ STYLE = """
 class Frame(NamedTuple):
     """The layout of a drawing, in pixels.
 
-    The time axis runs from `left` to `right`, and the lanes lie between `top` and `bottom`.
+    The time axis runs from `left` to `right`. The horizontal lanes of the candidates lie between `top` and `bottom`.
     """
 
     width: int
@@ -65,7 +66,7 @@ class Frame(NamedTuple):
     top: int
     bottom: int
     letters: int
-    """Longer names are shortened to this many letters."""
+    """The largest number of letters shown of a candidate's name. Longer names are shortened."""
 
     @classmethod
     def of(cls, run: SimRecording) -> Frame:
@@ -76,7 +77,7 @@ class Frame(NamedTuple):
 
 
 class _Label(NamedTuple):
-    """A text to draw at the time `start`.
+    """A text to draw at the position of the time `start` on the time axis.
 
     If `end` is set, the text begins at `start` and must fit before `end`. Otherwise the text is drawn to the right of
     `start`, or to the left if there is no room on the right.
@@ -114,7 +115,10 @@ class _Drawing:
         self._marks: list[int] = []
 
     def faults(self) -> None:
-        """Draw when candidates are cut off or paused, with the times on the axis."""
+        """Draw a line for each period in which a candidate is cut off or paused.
+
+        The start and end times of each period are also written on the time axis, where there is room.
+        """
         for index, (kind, name, spans) in enumerate(self.run.faults()):
             y = 22 + _FAULT * index
             text = f"{name} {'cut off' if kind == 'cut' else kind}"
@@ -126,7 +130,7 @@ class _Drawing:
                     self._text(self._x((span.start + span.end) / 2), y + 17, text, ' text-anchor="middle"')
 
     def axis(self) -> None:
-        """Add round numbers to the axis where there is room."""
+        """Label the time axis at regular intervals, such as every 10 seconds, where there is room."""
         step = next((step for step in (1, 5, 10, 20, 50, 100, 200, 500) if step * self._scale >= 30), 1000)
         for time in range(0, self.run.end + 1, step):
             self._mark(time, ' class="soft"')
@@ -141,7 +145,7 @@ class _Drawing:
                 self.parts.append(f'<rect class="{kind}" x="{x}" y="{y}" width="{width}" height="{height}"/>')
 
     def lane(self, name: str, y: int) -> None:
-        """Draw the lane of one candidate, with labels that explain why its state changes."""
+        """Draw the row that shows one candidate's states over time, with labels that explain why the state changes."""
         letters, spans, moves = self.frame.letters, self.run.states(name), self.run.moves(name)
         shown = name if len(name) <= letters else "…" + name[1 - letters :]
         self._text(self.frame.left - 10, y + 4, shown, ' font-weight="600" text-anchor="end"')
@@ -159,7 +163,7 @@ class _Drawing:
         self._labels(y - 12, labels)
 
     def leaders(self, y: int) -> None:
-        """Draw a line per leader, and a dot for each action of an old leader."""
+        """Draw the bottom row, which has one line per current leader and a dot for each action of a former leader."""
         spans = self.run.leaders()
         for span in spans:
             for index in range(span.value):
@@ -174,7 +178,7 @@ class _Drawing:
         self._labels(y - 14, labels)
 
     def _notches(self, name: str, span: Span[str], y: int) -> None:
-        """Draw a notch for each renewal that a candidate makes or sees."""
+        """Draw a short vertical mark for each renewal of the lease that the candidate makes or sees during `span`."""
         if span.value not in ("", "leads"):
             return
         times = [
@@ -187,7 +191,7 @@ class _Drawing:
             self.parts.append(f'<path class="{"paper" if span.value else "waits"}" d="{path}"/>')
 
     def _labels(self, y: int, labels: Iterable[_Label]) -> None:
-        """Draw the labels of a lane, which are given in order of importance. A label that does not fit is omitted."""
+        """Draw the labels of one row, which are given in order of importance. A label that does not fit is omitted."""
         taken: list[tuple[float, float]] = []
         for label in labels:
             at = self._x(label.start)

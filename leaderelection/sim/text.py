@@ -1,4 +1,4 @@
-"""Draws a simulation as text for terminals, with a line per candidate that also explains its changes of leadership."""
+"""Draws a simulation as text for terminals. Each candidate gets a line that shows when it leads, and why."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def text(run: SimRecording) -> str:
         lines.append(
             f"{name:{margin}}{''.join(state[0] for state in row)}  {', '.join(moves[:3] + ['...'] * (len(moves) > 3))}"
         )
-    # If a column covers several seconds, it shows the number of leaders that differs most from 1 in those seconds.
+    # The number of leaders can change within a column that covers several seconds. Show the number furthest from 1.
     leaders = run.leaders()
     within = [[span.value for span in leaders if span.start < time + step and span.end > time] for time in columns]
     counts = [max(values, key=lambda count: abs(count - 1)) for values in within]

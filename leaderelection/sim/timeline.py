@@ -1,4 +1,4 @@
-"""`Timeline`: a recorded run that can be drawn, or explored on a page in a browser.
+"""`Timeline`: a recorded simulation that can be drawn, or explored on a page in a browser.
 
 The page simulates and draws in JavaScript, so that it can update while the user drags a control. `rules.js` therefore
 has JavaScript copies of the election rules and of the drawing code. A test compares the copies with the Python code.
@@ -45,8 +45,8 @@ class Timeline(SimRecording):
 def page(shown: Mapping[str, object]) -> str:
     """Return the simulator's HTML page, which needs no other files and no network.
 
-    :param shown: the data to show. If it has the key `log`, it is a recorded simulation. Otherwise it holds the
-        settings of a scenario, which the user can change on the page
+    :param shown: the data to show. If the mapping has the key `log`, it holds a recorded simulation. Otherwise it holds
+        the settings of a scenario, which the user can change on the page
     """
     shared = {"EFFECTS": EFFECTS, "REASONS": REASONS, "STATES": STATES, "STYLE": STYLE, "shown": shown}
     directory = files(__package__)

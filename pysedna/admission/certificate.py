@@ -74,7 +74,8 @@ class Certificate:
 
     def _load(self) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.options |= ssl.OP_IGNORE_UNEXPECTED_EOF  # otherwise an idle connection would end with an alert
+        # Without this option, OpenSSL sends an alert when an idle connection is closed without a TLS shutdown.
+        context.options |= ssl.OP_IGNORE_UNEXPECTED_EOF
         try:
             # Pass an empty password. Otherwise OpenSSL would prompt on the terminal if the key is encrypted.
             context.load_cert_chain(*self._files, password="")

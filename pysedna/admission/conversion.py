@@ -49,9 +49,11 @@ def review_conversion(conversions: Sequence[Conversion], max_decoded_bytes: int,
             subject = _describe(obj)
             converted.append(msgspec.Raw(msgspec.json.encode(convert(obj, request.desired_api_version, conversions))))
         except BaseException as error:  # noqa: BLE001 - also SystemExit, which would end the connection without an answer
-            # The API server converts an object before it validates it, so an invalid object is not a bug.
+            # The API server converts an object before it validates it. So an invalid object is the client's mistake and
+            # not a bug in the webhook, and is logged without a traceback.
             invalid = isinstance(error, MalformedObjectError)
-            # The reason is sent to the client. Hide the text of any other exception, as it may contain secrets.
+            # The reason is sent to the client. For any error other than an invalid object, send only the exception's
+            # type, because its text may contain secrets.
             reason = redact(str(error)) if invalid else f"{type(error).__name__}; see the log of the webhook"
             problem = f"cannot convert {subject} to {request.desired_api_version}: {reason}"
             message = problem[:_MAX_MESSAGE].encode(errors="replace").decode()

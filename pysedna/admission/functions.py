@@ -1,6 +1,6 @@
-"""Adapts the function of a `Webhook` to admission reviews: decodes the objects, calls it, and builds the response.
+"""Adapts the function of a `Webhook` to admission reviews.
 
-This module does no I/O.
+This module decodes the objects of a review, calls the function, and builds the response. It does no I/O.
 """
 
 from __future__ import annotations
@@ -49,7 +49,8 @@ def _review(webhook: Webhook, lifespans: Values, review: Request) -> Response:
             request.warn(f"the stored object is invalid, so the update is checked like a new object: {error}")
     before = to_json(obj) if webhook.mutating else {}
     result = webhook.function(obj, request)
-    # Reject any return value. If `return False` or a modified copy were ignored, the object would be admitted as it is.
+    # Treat any return value as a mistake. The author may think that returning False denies the request, or that a
+    # returned copy is stored. If we ignored the value, the object would silently be admitted as it is.
     if result is not None:
         advice = "change the object in place" if webhook.mutating else "call request.deny(...)"
         raise TypeError(f"expected the function to {advice} and return None, got {type(result).__name__}")
@@ -57,7 +58,7 @@ def _review(webhook: Webhook, lifespans: Values, review: Request) -> Response:
         return _denial(review, request.denials, request.warnings)
     if not webhook.mutating:
         return allow(warnings=request.warnings)
-    # For an untyped kind, `obj` is the dict `sent` itself, which the function may have modified in place.
+    # If the kind has no model class, `obj` and `sent` are the same dict, which the function may have modified in place.
     stored = before if obj is sent else sent
     return patch(apply_changes(stored, before, to_json(obj)), warnings=request.warnings)
 
@@ -65,9 +66,11 @@ def _review(webhook: Webhook, lifespans: Values, review: Request) -> Response:
 def _only_releases(review: Request) -> bool:
     """Return whether the request is an update that does nothing but remove finalizers.
 
-    Such updates are always allowed. Otherwise an object that was created before a rule became stricter could never be
-    deleted. A Job could not complete either, because the Job controller removes a finalizer from each finished pod.
-    Any other change is reviewed even while the object is being deleted, because a finalizer can keep the object in use
+    Such updates are always allowed. Otherwise an object that was created before a validation rule became stricter could
+    never be deleted. A Job could not complete either, because the Job controller has to remove a finalizer from each
+    finished pod.
+
+    Any other update is reviewed, even while the object is being deleted, because a finalizer can keep the object in use
     indefinitely.
     """
     if review.operation != "UPDATE":

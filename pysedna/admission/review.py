@@ -16,7 +16,7 @@ import msgspec
 from informers import ApiError, Json
 
 _MAX_FIELD = 128  # maximum size of the request's uid and of its operation, in bytes
-_MAX_TEXT = 16 << 10  # maximum characters in a message or warning; these often quote the request, which can be large
+_MAX_TEXT = 16 << 10  # maximum characters in a message or warning, which may quote large parts of the request
 
 
 class Kind(msgspec.Struct, frozen=True):

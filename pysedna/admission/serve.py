@@ -19,12 +19,12 @@ def serve_webhooks(manager: Manager, certificate: Certificate, *, address: str =
     """Serve the webhooks and conversions of a manager over HTTPS, and yield the port. `pysedna run` does this for you.
 
     Call `Manager.run` inside the block. The server then runs from before the first reconcile until after the last one,
-    which matters because the writes of a reconcile may trigger a webhook. It runs whether or not this replica is the
-    leader.
+    which matters because the writes of a reconcile may trigger a webhook. The server runs whether or not this replica
+    is the leader.
 
     This function adds the readiness check "webhooks". If the manager has conversions, point the readiness probe at
-    /readyz/webhooks only. A cache may need the conversion webhook in order to sync, but a Service routes only to ready
-    pods, so a probe that also waits for the caches might never succeed.
+    /readyz/webhooks instead of /readyz, which also waits for the caches. A cache may need the conversion webhook in
+    order to sync, but a Service routes only to ready pods. With /readyz, the pod might therefore never become ready.
 
     :param manager: the manager, on which all webhooks must already be declared
     :param certificate: a certificate that is valid for the name of the Service through which the API server connects

@@ -25,7 +25,8 @@ from pysedna.serving.connections import Limits
 from pysedna.serving.http import HttpServer, activate, text_error
 from pysedna.serving.json_size import check_decoded_size, decoded_size
 
-# A review contains the object twice, and the API server accepts requests of up to 3 MiB.
+# A review contains the old and the new object, and the API server accepts requests of up to 3 MiB. So the limit for a
+# request body has to be above 6 MiB.
 _LIMITS = Limits(connections=128, buffered_bytes=16 << 20, body_bytes=7 << 20)
 _MAX_DECODED = 32 << 20  # bytes; a review whose objects would take more memory is denied without calling the handler
 _THREADS = 32
@@ -185,7 +186,8 @@ def _decide(path: str, handler: Handler, request: Request, body: bytes) -> tuple
         response = handler(request)
         return "allowed" if response.allowed else "denied", encode(body, request.uid, response)
     except BaseException as error:  # noqa: BLE001 - also SystemExit, which would end the connection without an answer
-        # An HTTP error would count as an unreachable webhook, and the failure policy might then admit the object.
+        # Deny the request instead of returning an HTTP error. The API server treats an HTTP error like an unreachable
+        # webhook, and with the failure policy Ignore it would admit the object.
         _log.exception("%s failed for %.63s %.63s/%.253s", path, request.kind.kind, request.namespace, request.name)
         # Leave the text of the exception out of the response, because it may contain secrets.
         message = f"the webhook failed with {type(error).__name__}; see its log"

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 F = TypeVar("F", bound=Callable[..., object])
 ControlPlaneName = Literal["embedded", "real"]
 
-# Closing a terminal sends SIGHUP. Under nohup, SIGHUP is set to be ignored, so it must not count as a stop signal.
+# Closing a terminal sends SIGHUP, which is normally a stop signal. It is left out if it is ignored, as under nohup.
 _HANGUP = (signal.SIGHUP,) if hasattr(signal, "SIGHUP") and signal.getsignal(signal.SIGHUP) != signal.SIG_IGN else ()
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, *_HANGUP)
 LOG_FORMATS = ("text", "json")
@@ -30,7 +30,7 @@ class Failure(click.ClickException):
 
     def __init__(self, message: str) -> None:
         super().__init__(message)
-        self.ctx = click.get_current_context(silent=True)  # the same attribute as in click.UsageError
+        self.ctx = click.get_current_context(silent=True)  # like click.UsageError, keep the failed command's context
 
     def show(self, file: object = None) -> None:
         """Print `error: ...` to stderr; `file` is ignored."""
@@ -40,7 +40,7 @@ class Failure(click.ClickException):
 
 
 def require_linux(what: str) -> None:
-    """Raise a `Failure` that says that `what` needs Linux, unless this system is Linux."""
+    """Raise a `Failure` unless this system is Linux. `what` names the feature that needs Linux, for the message."""
     if sys.platform != "linux":
         raise Failure(f"{what} needs Linux, but this system is {sys.platform}")
 
@@ -76,7 +76,7 @@ def control_plane_errors() -> Iterator[None]:
 
 
 def connection_options(command: F) -> F:
-    """Add `--kubeconfig` and `--context` to a command, which passes them to `connect`."""
+    """Add `--kubeconfig` and `--context` to a command. The command should pass their values to `connect`."""
     for option in (
         click.option("--context", metavar="NAME", help="Context in the kubeconfig. Default: the current context."),
         click.option(
@@ -149,7 +149,7 @@ def stop_signal() -> Iterator[Callable[[], None]]:
     """Block STOP_SIGNALS, and yield a function that waits until one of them arrives.
 
     Until that function returns, the signals have no other effect. Afterwards, a second Ctrl-C interrupts the shutdown.
-    A second SIGTERM or SIGHUP does not, because the `timeout` command and terminals send their signal twice.
+    A second SIGTERM or SIGHUP is discarded, because the `timeout` command and terminals send these signals twice.
     """
 
     def wait() -> None:
@@ -237,7 +237,7 @@ def one_line_errors() -> Iterator[None]:
 def exit_at_once(error: Exception) -> NoReturn:
     """Report the error and exit immediately, without waiting for other threads.
 
-    Worker threads may still be running although they are no longer allowed to act, as after a loss of leadership.
+    Use this function when worker threads might still be running but must no longer act, as after a loss of leadership.
     """
     Failure(str(error)).show()
     logging.shutdown()

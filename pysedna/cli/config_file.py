@@ -1,7 +1,7 @@
 """The YAML configuration file that sets the options of `pysedna run`, `pysedna manager` and `pysedna qrm`.
 
-The keys are the option names in camelCase. If the configuration of Sedna's Global Manager has a key for the same
-setting, that key is used. An option on the command line takes precedence over the file.
+The keys in the file are the option names in camelCase. If Sedna's Global Manager has its own configuration key for a
+setting, the file uses Sedna's key instead. An option on the command line takes precedence over the file.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ class Setting:
 
 
 def config_option(command: Any) -> Any:
-    """Add `--config` to a command. Its other options then take their defaults from the file."""
+    """Add `--config` to a command. The command's other options take their defaults from the given YAML file."""
     return click.option(
         "--config",
         type=click.Path(exists=True, dir_okay=False),
@@ -72,7 +72,7 @@ def read(path: Path, context: click.Context) -> dict[str, Any]:
     if not isinstance(document.value, dict):
         raise click.UsageError(f"{path}: expected lines such as 'logLevel: debug'")
     options = _options(context.command)
-    # Only `pysedna manager`, the command with --edge, accepts the additional keys of Sedna's Global Manager.
+    # Only `pysedna manager` accepts the additional keys of Sedna's Global Manager. It is recognized by its --edge.
     allowed = {*options, *_WITHOUT_EFFECT, _ADDRESS, _PORT} if "edge" in options else set(options)
     values: dict[str, Any] = {}
     places: dict[str, str] = {}
@@ -99,7 +99,7 @@ def read(path: Path, context: click.Context) -> dict[str, Any]:
 
 
 def _options(command: click.Command) -> dict[str, click.Option]:
-    """Return the options of a command, indexed by their key in the file. Eager options such as --help are left out."""
+    """Return a command's options, indexed by their key in the config file. Skip eager options such as --help."""
     options = [option for option in command.params if isinstance(option, click.Option) and not option.is_eager]
     return {_SEDNA_NAMES.get(option.name or "", _camel_case(option.opts[-1])): option for option in options}
 

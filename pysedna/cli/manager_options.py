@@ -1,6 +1,6 @@
 """The options that `pysedna run` and `pysedna manager` share, and the code that runs a `Manager` with them.
 
-To add an option, add it to `_OPTIONS`, and a field of the same name to `ManagerOptions`.
+To add an option, append it to `_OPTIONS`, and give `ManagerOptions` a field of the same name.
 """
 
 from __future__ import annotations
@@ -119,7 +119,9 @@ _OPTIONS = (
 
 
 def manager_options(*, http: str) -> Callable[[F], F]:
-    """Return a decorator that adds the shared options to a command, which passes their values to `ManagerOptions`.
+    """Return a decorator that adds the options of `pysedna run` and `pysedna manager` to a command.
+
+    The command should pass the values of these options to `ManagerOptions`.
 
     :param http: the default value of --http
     """
@@ -152,7 +154,8 @@ class ManagerOptions:
     log_level: str
     log_format: str
     http: str
-    # Only `pysedna run` has --sharded. Edge nodes connect to a single Sedna manager, so that manager needs all jobs.
+    # Only `pysedna run` has --sharded. `pysedna manager` cannot divide the jobs among its replicas, because all edge
+    # nodes connect to the same replica.
     sharded: bool = False
 
     def __post_init__(self) -> None:
@@ -164,7 +167,7 @@ class ManagerOptions:
             self._election_config()
 
     def lease(self, client: Client) -> ObjectKey:
-        """Return the key of the Lease."""
+        """Return the namespace and name of the Lease that is used for leader election."""
         from informers import ObjectKey
 
         return ObjectKey(self.lease_namespace or client.namespace, self.lease_name or self.name)

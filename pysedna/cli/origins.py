@@ -1,4 +1,4 @@
-"""Appends to an error message where the options that it mentions were set, if that was not the command line.
+"""Extends an error message about an option with the place where the option was set, such as a line in a file.
 
 The code that raises an error only names the option, as in "--burst needs --qps". But the user may never have typed
 that option, because options also come from environment variables, the --config file, and options.yaml.
@@ -18,9 +18,10 @@ def remember(places: Mapping[str, str]) -> None:
 
 
 def note(message: str, context: click.Context) -> str:
-    """Return the text to append to `message`, which says where each option that the message mentions was set.
+    """Return a note to append to the error `message`. The note says where each option in the message was set.
 
-    An option counts as mentioned if the message contains its name, its quoted value, or the path that is its value.
+    Options from the command line are left out. An option counts as being in the message if the message contains the
+    option's name or its quoted value. If the value is a path, it is also recognized without quotes.
     """
     words, notes = re.findall(r"--[\w-]+", message), []
     for option in context.command.params:

@@ -21,12 +21,15 @@ from typing import Self
 _log = logging.getLogger(__name__)
 _DEFAULT, _SHORT = 0.005, 0.00005
 _LONG_WAIT = _DEFAULT / 2
-# Take several measurements. Among busy workers, every other wait for the GIL may be long. Beside a CPU-bound thread,
-# all waits are long.
+# The number of times that the wait for the GIL is measured. One measurement is not enough: with ordinary busy workers,
+# every other wait can be long. Only a CPU-bound thread makes all waits long.
 _PROBES = 12
-# In seconds. The first probe is delayed, because filling the caches at startup keeps the interpreter busy.
+# The seconds before the first measurement, and between later measurements. The first measurement is delayed, because
+# filling the caches at startup keeps the interpreter busy.
 _FIRST_PROBE, _BETWEEN_PROBES = 1.0, 0.1
-_HOLD = 2.0  # seconds to keep the short interval; then the default is restored, because probing only works with it
+# The seconds for which the short interval is kept. The default interval is then restored, because a CPU-bound thread
+# can only be detected with the default interval.
+_HOLD = 2.0
 
 
 def _gil_wait() -> float:
@@ -62,7 +65,7 @@ class SwitchInterval:
         self._restore()
 
     def adjust(self, now: float) -> None:
-        """Measure the waits for the GIL, and choose the interval.
+        """Measure how long this thread waits for the GIL, and set the switch interval accordingly.
 
         Call this method several times per second with a monotonic time. It blocks briefly while it measures.
         """
@@ -94,7 +97,7 @@ class SwitchInterval:
 
 @contextmanager
 def adjusting_switch_interval() -> Iterator[None]:
-    """Adjust the interval on a background thread during the block, and restore the default afterwards."""
+    """Adjust Python's thread switch interval in the background during the block. Restore the default afterwards."""
     stop = threading.Event()
 
     def adjust_until_stopped() -> None:

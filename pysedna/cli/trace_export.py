@@ -1,8 +1,8 @@
 """Exports the traces of `pysedna run` and `pysedna manager` if the environment names an OTLP endpoint.
 
 The OpenTelemetry SDK reads all other `OTEL_*` variables itself, such as those for headers, certificates and sampling.
-A platform may set these variables in every pod, even if the operator does not support them. So if traces cannot be
-exported, the manager logs a warning and runs without traces instead of failing.
+A platform might set the `OTEL_*` variables in every pod, including pods whose operator cannot export traces. That must
+not stop the operator. So if traces cannot be exported, the manager logs a warning and runs without traces.
 """
 
 import logging

@@ -72,7 +72,7 @@ class Context:
     :param gate: called before each request; raises `NotLeading` or `Cancelled` to prevent the request
     :param deadline: when the reconcile times out, in seconds on `clock`; None means never
     :param recorder: records events under the name of the controller; by default, events are dropped
-    :param lifespans: the value that `state` returns for each lifespan
+    :param lifespans: maps each lifespan function (see `Manager.lifespan`) to the value that `state` returns for it
     """
 
     @checked
@@ -97,25 +97,25 @@ class Context:
         self.stop = attempt.stop
         self.deadline = attempt.deadline
         self.priority = attempt.priority
-        """The priority that the key had in the queue."""
+        """The priority that the key of the reconciled object had in the work queue."""
         self.reconcile_id = attempt.reconcile_id
         """An identifier that is unique to this reconcile."""
         self.log = attempt.log
         """A logger that adds controller, key and reconcile_id to each record."""
         self.recorder = attempt.recorder
         self.dry_run = attempt.dry_run
-        """True in `pysedna diff`, where the client's writes are not stored. If True, skip other side effects too."""
+        """True in `pysedna diff`, where the client's writes are not stored. If True, avoid other side effects too."""
         self._attempt, self._reader, self._reconciling = attempt, attempt.reader, reconciling
 
     @property
     def client(self) -> Client:
         """The manager's client, restricted to this reconcile.
 
-        Requests and watches end at the deadline. Once the reconcile is no longer allowed to act, requests raise
-        `Cancelled` or `NotLeading` and are not sent.
+        Requests and watches end at the deadline. Once the reconcile is no longer allowed to act, for example because
+        the manager has lost its lease, requests raise `Cancelled` or `NotLeading` and are not sent.
 
-        The next reconcile of the same key waits until the controller's caches show the writes of this client. It does
-        not wait for writes made with `delete_collection` or `raw`. Closing this client has no effect.
+        The next reconcile of the same key waits until the controller's caches show the writes of this client, except
+        for writes made with `delete_collection` or `raw`. Closing this client has no effect.
         """
         return self._attempt.client
 
@@ -125,7 +125,7 @@ class Context:
         return AsyncClient(self.client)
 
     def state(self, lifespan: Lifespan[T]) -> T:
-        """Return the value of a lifespan, such as a pool of connections.
+        """Return a value that was set up with `Manager.lifespan`, such as a pool of connections.
 
         :param lifespan: the function that was passed to `Manager.lifespan`
         :raises ControllerError: `lifespan` was not passed to `Manager.lifespan`
@@ -139,11 +139,11 @@ class Context:
     def get(self, kind: Kind, key: KeyLike) -> Any | None:
         """Return an object, or None if it does not exist.
 
-        The object is read from the controller's cache if possible, and the cache may lag behind the API server. The
+        The object is read from the controller's cache if possible, and the cache might lag behind the API server. The
         object is read from the API server instead in these cases:
 
         - The controller does not watch the kind, or watches only its metadata.
-        - A selector may exclude the object from the cache.
+        - The cache has a selector that might exclude the object.
         - This reconcile has written the object.
 
         To always read from the API server, use `client`.
@@ -164,7 +164,8 @@ class Context:
     def list(self, kind: Kind, *, namespace: str | None = None, selector: Labels = None) -> Sequence[Any]:
         """Return all objects of a kind that match the namespace and the selector.
 
-        The objects are read from the controller's cache if it covers all of them, and otherwise from the API server.
+        The objects are read from the controller's cache if the cache's namespaces and selectors include every object
+        that could match. Otherwise they are read from the API server.
 
         :param kind: a model class, or (api_version, kind)
         :param namespace: None means the whole cluster
@@ -216,8 +217,8 @@ class Context:
 
         The lister never reads from the API server, so an object may exist even though the lister does not have it.
 
-        If the controller watches the kind more than once, the cache is chosen in this order: the controller's own
-        kind, then ``owns``, then ``watches``.
+        If the controller watches the kind more than once, it has several caches of that kind. The cache of the
+        reconciled objects is preferred, then a cache from ``owns``, and then a cache from ``watches``.
 
         :param kind: a model class, or (api_version, kind)
         :raises LookupError: the controller does not watch the kind
@@ -258,8 +259,8 @@ class Context:
         not created again. If you edit the child before you pass it, your edits are written.
 
         Unless the reconciler has the option ``adopt``, the children of an earlier operator are not cached. To find
-        them, this method sends a blocking list request in the first reconciles of an object. It stops doing so once a
-        reconcile has written all desired children.
+        them, this method sends a blocking list request in the first reconciles of an object. The request is no longer
+        sent once a reconcile has written all desired children.
 
         :param kind: a model class or (api_version, kind), from the ``owns`` of `Manager.reconciler`
         :raises ValueError: the kind is not listed in ``owns``
@@ -286,15 +287,15 @@ class Context:
             are ready (see `readiness`). This call does not wait for readiness; a later reconcile applies the remaining
             stages. Within a stage, the library orders the children and writes independent children concurrently
         :param prune: pass False if this reconcile will call `apply_children` again, for example with children that
-            depend on the result of this call. Nothing is pruned unless the reconcile reaches the last call, which has
-            ``prune=True``
+            depend on the result of this call. The last call must have ``prune=True``. If the reconcile ends before
+            that call, nothing is pruned
         :param check: if False, a failed write is listed in `Children.failed_writes` instead of being raised. The write
             is retried after 1 s, and the delay then doubles up to one minute. If the owner's spec changes, the write
             is retried at once. Other events do not shorten the delay
         :raises OwnershipConflict: an object with the name of a child exists and does not belong to the owner
         :raises Cancelled: you edited a child that you had read and passed it to this method, but the child has changed
             on the server since you read it
-        :raises TemporaryError: an immutable field of a child would change
+        :raises TemporaryError: the manifest of a child changes an immutable field
         :raises ValueError: a child is listed twice, its kind or namespace is not watched, or its metadata has an
             unknown field. Also raised if this reconcile has already called this method with ``prune=True``
         :raises ControllerError: the controller was not added with `Manager.reconciler`
@@ -341,8 +342,8 @@ class Context:
         Use this method for a status that cannot be merged with the writes of other clients, such as the state of a
         state machine. Unlike other status changes, this write triggers another reconcile. The call blocks.
 
-        After a failed write, further calls are skipped during a backoff. The backoff is the same as for a rejected
-        child (see ``check`` of `apply_children`).
+        If the write fails, it gets a backoff, during which further calls of this method do nothing. The delays are the
+        same as for a rejected child (see ``check`` of `apply_children`).
 
         :param update: receives a copy of the object and sets its status. After a conflict, the function is called
             again with the latest version of the object, as in client-go's ``RetryOnConflict``
@@ -376,7 +377,10 @@ class Context:
 
 
 class ReconcileContext(Context):
-    """The context that a controller creates. It wraps an existing `Attempt`, so it has no arguments to validate."""
+    """The context that a controller creates for a reconcile, from the `Attempt` that holds the reconcile's state.
+
+    The constructor skips the argument validation of `Context`, because the `Attempt` already exists.
+    """
 
     def __init__(self, attempt: Attempt, reconciling: Reconciling | None = None) -> None:
         self._bind(attempt, reconciling)

@@ -8,7 +8,7 @@ each controller in one of two ways:
 - Enter `stepping`. Deliver events with `SharedInformer.step`, call `Controller.tick`, and pass keys to the function
   that `stepping` yields.
 
-To replace lifespans with stand-ins, call `Runtime.use_stand_ins` first.
+To replace the values of `Manager.lifespan` functions with test doubles, call `Runtime.use_stand_ins` first.
 """
 
 from __future__ import annotations
@@ -52,8 +52,9 @@ class Driver:
 
         Predicates filter events, not objects. So an object counts as excluded only if no watch queues its key, whether
         for an event of the object itself, of a child, or of another watched object. For each cached object, this
-        method simulates the initial event, a later add event and an update event. All three are needed, because a
-        predicate that drops only initial events merely delays the reconcile.
+        method simulates three events: the add event of the initial list, a later add event, and an update event. The
+        first event alone would not be enough, because a predicate that drops only initial events delays the reconcile
+        but does not prevent it.
         """
         controller = self._controller
         excluded = set() if controller.cache.is_absent() else set(controller.cache.informer.lister.keys())
@@ -84,7 +85,7 @@ class Driver:
                 observe(Event(EventType.ADD, None, obj, Reason.INITIAL))
         if cascade:
             self._assume_cascade(key)
-        controller.queue.add(key)  # the attempt asks the queue for the priority
+        controller.queue.add(key)  # `new_attempt` reads the key's priority from the queue
         attempt = processor.new_attempt(key, threading.Event(), str(uuid.uuid4()))
         with processor.runtime.opened():
             try:
@@ -116,8 +117,8 @@ class Driver:
         function does not wait for caches. The requests of an `async` reconcile are sent one at a time.
 
         :param run_all: decides the order of a reconcile's independent requests
-        :param finds_causes: if False, the pods of an unready workload are not examined for a cause to report in the
-            Ready condition
+        :param finds_causes: whether to examine the pods of an unready workload, so that the Ready condition can say
+            why the workload is not ready
         """
         controller, processor = self._controller, self._processor
         processor.cache_timeout, processor.runtime.threads, processor.run_all = 0.0, 1, run_all

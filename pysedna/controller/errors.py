@@ -4,7 +4,7 @@
     ├── TerminalError           raised by a reconcile: do not retry until the object changes
     ├── TemporaryError          raised by a reconcile: an expected failure, retry later
     │   └── OwnershipConflict   an object with the name of a child does not belong to the owner
-    ├── Cancelled               the manager is stopping, or the reconcile timed out
+    ├── Cancelled               the reconcile has timed out or is no longer needed
     ├── DuplicateName           a controller of that name, or the same webhook, was already added to the manager
     ├── ManagerStopped          the manager is stopping, has stopped, or has already been run
     ├── AddressUnavailable      cannot listen on the HTTP address for health checks and metrics
@@ -14,8 +14,8 @@
 
 `NotLeading` is defined in the package `leaderelection`.
 
-After `LeadershipLost` or `ShutdownTimeout`, exit the process at once. Code that is no longer allowed to act may still
-be running in it.
+After `LeadershipLost` or `ShutdownTimeout`, exit the process at once. Reconciles or runnables might still be running in
+the process, although they are no longer allowed to act.
 """
 
 from __future__ import annotations
@@ -31,8 +31,9 @@ class ControllerError(Exception):
     """Base class of the exceptions of this package."""
 
     def __reduce__(self) -> tuple[Any, ...]:
-        # Unpickle without calling the constructor, whose parameters differ from `args` in the subclasses. An error that
-        # cannot be unpickled would make a multiprocessing Pool hang.
+        # Unpickle without calling the constructor. By default, pickle would pass `args` to the constructor, which fails
+        # for subclasses that take other parameters. An error that cannot be unpickled would make a multiprocessing Pool
+        # hang.
         return (type(self).__new__, (type(self),), {**self.__dict__, "args": self.args})
 
 
@@ -46,8 +47,8 @@ class TemporaryError(ControllerError):
     The key is retried with backoff, as after any other error. The error is logged in one line, without a traceback.
 
     :param args: the message
-    :param delay: seconds until the retry, in place of the backoff. If the object changes during the delay, it is
-        reconciled at once
+    :param delay: seconds until the retry, in place of the backoff. If the object changes during the delay, the object
+        is reconciled at once
     :raises ValueError: `delay` is negative or not finite
     """
 
@@ -62,7 +63,7 @@ class TemporaryError(ControllerError):
 
 
 class OwnershipConflict(TemporaryError):
-    """An existing object has the name of a child, but has another controller or may not be adopted.
+    """An existing object has the name of a desired child, but has another controller or must not be adopted.
 
     The existing object was not changed.
     """
@@ -81,9 +82,9 @@ class Cancelled(ControllerError):
 
 
 class DuplicateName(ControllerError):
-    """A controller of that name, or the same webhook, was already added to the manager.
+    """The manager already has a controller of that name, or already has that webhook.
 
-    Names must be unique because they label metrics and logs.
+    Names must be unique because they identify a controller or webhook in metrics and logs.
     """
 
 

@@ -26,13 +26,15 @@ class Reconciler(Protocol):
     A key is never reconciled by two workers at once. If the object changes during a reconcile, it is reconciled again
     afterwards. With several workers, different keys are reconciled concurrently.
 
-    Instead of an object with this protocol, you can pass a plain function of (key, context). Both may be `async`.
+    Instead of an object with this protocol, you can pass a plain function of (key, context). Either the method or the
+    function can be `async`.
     """
 
     def reconcile(self, key: ObjectKey, context: Context, /) -> ReconcileResult:
-        """Reconcile one object. Return None to wait for its next change, or a `Result` to be called again earlier.
+        """Reconcile one object.
 
-        After an exception, the key is retried with backoff.
+        Return None to wait for the object's next change, or a `Result` to schedule another call. After an exception,
+        the key is retried with backoff.
 
         :param key: namespace and name of the object, which may no longer exist
         :param context: the client, deadline and log for this call
@@ -47,14 +49,14 @@ Reconcile = ReconcileFunction | Reconciler
 def reconcile_function(reconcile: Reconcile) -> ReconcileFunction:
     """Return the function to call for each key.
 
-    :raises TypeError: `reconcile` is a class instead of an instance. Calling it would only call its constructor
+    :raises TypeError: `reconcile` is a class instead of an instance. Calling the class would only construct an instance
     """
     expect(not inspect.isclass(reconcile), "reconcile", "an instance", reconcile)
     return cast(ReconcileFunction, getattr(reconcile, "reconcile", reconcile))
 
 
 class KeyReconciler:
-    """The handler of a `Controller` that calls a `Reconciler`."""
+    """Adapts a user's reconcile function to the handler interface that a `Controller` calls for each key."""
 
     def __init__(self, reconcile: ReconcileFunction) -> None:
         self._reconcile = reconcile

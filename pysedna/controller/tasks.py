@@ -34,7 +34,7 @@ _STOP_TIMEOUT = 30.0  # seconds that a task may take to stop before a warning is
 
 
 class TaskContext(Context):
-    """The second argument of a task of `Manager.task`. It has no deadline and no children.
+    """The second argument of a function passed to `Manager.task`. This context has no deadline and no children.
 
     When the task should end, `stop` is set and `check` raises `Cancelled`. To call a task function in a test, create a
     `TaskContext` from a client.
@@ -50,12 +50,18 @@ class TaskContext(Context):
         self._enqueue = enqueue
 
     def enqueue(self) -> None:
-        """Queue the task's object for the manager's controllers of its kind. Thread-safe, and never blocks."""
+        """Request a reconcile of the task's object from the manager's controllers of that kind.
+
+        This method is thread-safe, and never blocks.
+        """
         self._enqueue()
 
 
 class _RunningTaskContext(TaskContext):
-    """The context that `ObjectTasks` creates. It wraps an existing `Attempt`, so it has no arguments to validate."""
+    """The context that `ObjectTasks` creates for a task, from the `Attempt` that holds the task's state.
+
+    The constructor skips the argument validation of `TaskContext`, because the `Attempt` already exists.
+    """
 
     def __init__(self, attempt: Attempt, enqueue: Callable[[], None]) -> None:
         self._bind(attempt)
@@ -84,7 +90,10 @@ class _Task:
 
 
 class ObjectTasks:
-    """The `Handler` of the controller that manages the tasks. It is also a runnable that ends all tasks on shutdown.
+    """Starts, restarts and stops the task of each object.
+
+    An instance has two roles. It is the `Handler` that the tasks' controller calls for each key, and it is a runnable
+    that ends all tasks on shutdown.
 
     :param queue: the work queue of the controller that manages the tasks
     :param reconcile: queues a key for the other controllers of the kind
@@ -115,7 +124,8 @@ class ObjectTasks:
                 task.stop()
         wait([task.ended for task in tasks])
         for task in tasks:
-            # A cancelled task may have left a write running on a thread. That write must end while we hold the lease.
+            # A cancelled task may have left a write request running on a thread. That request must end while the
+            # manager still holds its leader election lease.
             task.attempt.close()
             self._judge(task, task.attempt.clock.now())
 
@@ -145,7 +155,10 @@ class ObjectTasks:
         return None
 
     def drop(self, is_leaving: KeyFilter) -> list[ObjectKey]:
-        """Stop the tasks whose keys move to another replica, and return the keys still running. See `Stateful`."""
+        """Stop the tasks whose keys move to another replica, and return the keys of those that are still running.
+
+        See `Stateful`.
+        """
         with self._lock:
             leaving = {key: task for key, task in self._tasks.items() if is_leaving(key)}
             for task in leaving.values():
@@ -173,7 +186,7 @@ class ObjectTasks:
         with self._lock:
             task.stop()
         if task.stopped_at is not None and now >= task.stopped_at + _STOP_TIMEOUT:
-            task.cancel()  # asyncio.wait_for may swallow a cancellation
+            task.cancel()  # cancel again, because asyncio.wait_for may have swallowed the earlier cancellation
             problem = "the task was asked to stop, but still runs: it must watch context.stop"
             raise TemporaryError(problem, delay=_STOP_TIMEOUT)
         return Result(requeue_after=_STOP_TIMEOUT)

@@ -25,7 +25,8 @@ _SCALE = (
     ("statusReplicasPath", (".status.",), "integer"),
     ("labelSelectorPath", (".spec.", ".status."), "string"),
 )
-# `kubectl apply` copies a definition into an annotation, and annotations are limited to 262,144 bytes.
+# The size above which descriptions are removed from the schemas. `kubectl apply` copies a CRD into an annotation, and
+# annotations are limited to 262,144 bytes.
 _SCHEMA_BYTES = 200_000
 
 
@@ -50,9 +51,9 @@ def crd(
     `Annotated[int, Meta(ge=1)]` and each `rule`. Every object that the API server accepts can be decoded, unless your
     own validators reject it.
 
-    If the status has the field observedGeneration, the field defaults to -1 in a new object, or to 0 if it cannot be
-    negative. This makes ``helm --wait`` and Flux wait until the controller sets the field. The default is left out if
-    the status has a required field or a `rule`.
+    If the status has the field observedGeneration, the field defaults to -1 in a new object, or to 0 if its type does
+    not allow negative values. This default makes ``helm --wait`` and Flux wait until the controller sets the field. The
+    default is left out if the status has a required field or a `rule`.
 
     Class docstrings and the docstrings below fields become descriptions in the schema. If the definition would be too
     large for `kubectl apply`, as can happen with a pod template, the most deeply nested descriptions are left out.
@@ -204,8 +205,9 @@ def _add_version(spec: Json, definition: Mapping[str, Any]) -> None:
 def _root_schema(described: Json, kind: str, namespaced: bool) -> Json:
     """Return the schema of a whole object.
 
-    The API server controls the metadata and creates objects without a status. Raises TypeError if the class requires
-    a field that the API server does not always provide, or forbids unknown fields.
+    The API server controls the metadata and creates objects without a status. So TypeError is raised if the class
+    requires a status, or a metadata field that some objects lack. TypeError is also raised if the class or its metadata
+    forbids unknown fields.
     """
     if "properties" not in described:
         raise TypeError(f"{kind}: expected a class with fields, such as a CustomResource")
@@ -238,7 +240,7 @@ def _check_empty_status(type_: type) -> None:
 
 
 def _shorten(schemas: list[Json]) -> None:
-    """Remove descriptions, the most deeply nested first, until the schemas together are small enough."""
+    """Remove descriptions, the most deeply nested first, until the schemas together fit into `_SCHEMA_BYTES`."""
     levels = [schemas]
     while levels[-1]:
         levels.append([child for part in levels[-1] for child in _children(part)])
@@ -253,7 +255,7 @@ def _children(schema: Json) -> list[Json]:
 
 
 def _column(title: str, path: str, schema: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a printer column with the type of the field at `path`. A path with a filter gets the type string."""
+    """Return a printer column with the type of the field at `path`, or with the type string if `path` has a filter."""
     if not path.startswith("."):
         raise ValueError(f"column {title!r}: expected a path such as '.spec.size', got {path!r}")
     field = _field(schema, path, f"column {title!r}") if re.fullmatch(_PLAIN_PATH, path) else {}

@@ -18,7 +18,7 @@ _LISTED_FIELD = re.compile(r"^\s*\* \*\*(\w+)\*\* ``.*?`` -", re.MULTILINE)
 def class_description(cls: type) -> str:
     """Return the docstring that the author of a class wrote, or ""."""
     text = inspect.cleandoc(vars(cls).get("__doc__") or "")
-    is_signature = text.startswith(f"{cls.__name__}(")  # a dataclass without a docstring gets its signature as one
+    is_signature = text.startswith(f"{cls.__name__}(")  # @dataclass uses the signature if there is no docstring
     return "" if is_signature else text.partition(_FIELD_LIST)[0].strip()
 
 

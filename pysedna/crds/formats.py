@@ -1,7 +1,7 @@
 """The schemas of values that are encoded as JSON strings, such as dates and UUIDs.
 
-The schemas use patterns, because the API server's formats accept values that Python cannot parse. Examples are the
-year 0, the UTC offset +99:99, and UUIDs that lack some of their hyphens.
+The schemas use patterns, because the API server's `format` checks accept values that Python cannot parse. Examples are
+the year 0, the UTC offset +99:99, and UUIDs that lack some of their hyphens.
 """
 
 from collections.abc import Mapping

@@ -1,7 +1,8 @@
-"""Describes the types that msgspec decodes as JSON Schema.
+"""Builds the JSON Schema of a type that msgspec can decode.
 
-`msgspec.json.schema` is not used, because it is more lenient than the decoder: it allows any string for a datetime or
-an integer key. It also drops the rules of an optional struct, and its errors do not name the field.
+`msgspec.json.schema` is not used, because its schemas are more lenient than the decoder: they allow any string for a
+datetime or an integer key. That function also drops the CEL rules of an optional struct, and its errors do not name the
+field.
 """
 
 from __future__ import annotations
@@ -54,13 +55,14 @@ def json_schema(type_: type) -> Json:
 def _reject_tuples(hint: Any, path: str, seen: dict[int, object]) -> None:
     """Raise TypeError if the type contains a fixed-length tuple.
 
-    This check must run before msgspec inspects the type, because msgspec 0.23 segfaults on a union of such a tuple and
-    a constrained type.
+    This check must run before msgspec inspects the type, because msgspec 0.23 segfaults on a union that contains both a
+    fixed-length tuple and a constrained type.
     """
     origin, arguments = get_origin(hint), getattr(hint, "__args__", ())
     if id(hint) in seen or origin is ClassVar:
         return
-    seen[id(hint)] = hint  # keyed by id, as a hint may be unhashable; storing the hint keeps its id from being reused
+    # `seen` is keyed by id, because a hint might be unhashable. Storing the hint keeps Python from reusing its id.
+    seen[id(hint)] = hint
     if origin is tuple and hasattr(hint, "__args__") and ... not in arguments:
         raise TypeError(f"{path}: {_NO_TUPLES}")
     base = origin or hint
@@ -78,7 +80,7 @@ def _reject_tuples(hint: Any, path: str, seen: dict[int, object]) -> None:
 
 def _field_hints(cls: type) -> list[tuple[str, Any]]:
     """Return the path segment (such as ".name") and the type of each field of a class."""
-    with suppress(NameError, TypeError):  # msgspec reports the annotations that it needs and cannot resolve
+    with suppress(NameError, TypeError):  # if an unresolvable annotation matters, msgspec reports it later
         if issubclass(cls, msgspec.Struct):
             return [(f".{field.encode_name}", field.type) for field in msgspec.structs.fields(cls)]
         return [(f".{name}", hint) for name, hint in get_type_hints(cls).items()]

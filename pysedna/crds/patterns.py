@@ -1,7 +1,7 @@
 """Checks and adapts the regular expressions in schemas, which the API server interprets as RE2.
 
-The decoder of a field interprets the same pattern in another regex dialect, whose character classes are not limited to
-ASCII. The decoder must accept every value that the API server accepts.
+The decoder of a field (msgspec or pydantic) interprets the same pattern in another regex dialect. In that dialect,
+character classes are not limited to ASCII. The decoder must accept every value that the API server accepts.
 
 google-re2 is imported on first use. It is an optional dependency in the extra `localcluster`, because it has no wheels
 for musl and free-threaded Python. Without google-re2, `crd` performs fewer checks but generates the same CRD.
@@ -16,7 +16,7 @@ from functools import lru_cache
 from typing import Any
 
 SEPARATORS = r"\p{Z}"
-"""The character class of Unicode spaces. It is the only syntax added by `for_server` that `re` does not support."""
+"""The RE2 class of Unicode spaces. `for_server` adds it to some patterns, and Python's `re` cannot parse it."""
 
 _SPACES = rf"\s\v\x1c-\x1f\x85{SEPARATORS}"  # what \s means to Python
 _TOKEN = re.compile(
@@ -24,10 +24,11 @@ _TOKEN = re.compile(
     r"| \[(?P<negated>\^)?\]?(\[:\^?\w+:\]|\\.|[^]\\])*\]",
     re.VERBOSE | re.DOTALL,
 )
-# The characters on which the two dialects are compared: all of ASCII, a non-ASCII space, digit and letter, and two
-# letters that only Python matches with "i" when it ignores case.
+# The test characters with which RE2 is compared to the decoder's regex engine. They are all ASCII characters, three
+# non-ASCII characters (a space, a digit and a letter), and two letters that match a case-insensitive "i" in Python but
+# not in RE2.
 _PROBES = "".join(map(chr, range(128))) + "\xa0\u0663\xe9\u0130\u0131"
-_MEMORY = 1 << 27  # in bytes; the default is too small for patterns that Go accepts, such as \pL{1,1000}
+_MEMORY = 1 << 27  # RE2's memory limit in bytes; its default is too small for valid patterns such as \pL{1,1000}
 
 
 def syntax_error(pattern: str) -> str:
@@ -66,7 +67,7 @@ def _compile(pattern: str) -> Any:
 
 
 def for_server(pattern: str, path: str, search: Callable[[str, str], object] = re.search) -> str:
-    """Adapt a pattern so that the API server accepts only values that the decoder also accepts.
+    """Adapt a pattern so that the API server accepts only values that the decoder (msgspec or pydantic) also accepts.
 
     :param pattern: the pattern that the decoder checks
     :param path: the path of the field, for error messages
@@ -94,6 +95,6 @@ def for_server(pattern: str, path: str, search: Callable[[str, str], object] = r
 
 
 def _only_server_matches(pattern: str, text: str, search: Callable[[str, str], object]) -> bool:
-    with suppress(ModuleNotFoundError, ValueError):  # invalid syntax is reported for the whole pattern
+    with suppress(ModuleNotFoundError, ValueError):  # `syntax_error` reports an invalid pattern later
         return matches(pattern, text) and not search(pattern, text)
     return False

@@ -65,9 +65,9 @@ def to_structural(given: Json, path: str, *, optional: bool = False) -> Json:
         raise TypeError(f"{path}: a structural schema does not allow {', '.join(unknown)}")
     default = schema.pop("default", None)
     if optional and default is None and "nullable" not in given:
-        schema.pop("nullable", None)  # the API server then drops a null value, and an absent field means the same
-    # Omit empty defaults, which the API server drops, and defaults that contain null, because kubectl drops nulls.
-    # The decoder still fills in an omitted default.
+        schema.pop("nullable", None)  # the API server then treats a null in this field as if the field were omitted
+    # Leave two kinds of default out of the schema: empty values, which the API server drops, and values that contain
+    # null, which kubectl drops. The Python class still fills in such a default when an object is decoded.
     if default not in (None, [], {}) and (default := _default(default, schema, path)) != {} and not _has_null(default):
         schema["default"] = default
     return schema
@@ -76,16 +76,16 @@ def to_structural(given: Json, path: str, *, optional: bool = False) -> Json:
 def unobserved_status(root: Json) -> Json | None:
     """Return a default status whose observedGeneration shows that no generation has been observed yet.
 
-    Returns None if the schema allows no such default. The default is needed because kstatus, which Helm and Flux use,
-    considers an object without observedGeneration to be up to date.
+    Returns None if the schema allows no such default. Helm and Flux check readiness with the library kstatus. Without
+    the default, kstatus would consider a new object to be up to date, because the object has no observedGeneration.
     """
     status = root["properties"]["status"]
     field = status.get("properties", {}).get("observedGeneration", {})
     if field.get("type") != "integer":
         return None
     if _RULES in status or _RULES in field or any("status" in each["rule"] for each in root.get(_RULES, ())):
-        # Only the API server can evaluate a CEL rule. If the default violated the rule, the API server would reject
-        # the CRD or every update.
+        # A CEL rule might apply to the status, and only the API server can evaluate the rule. A default that violated
+        # the rule would make the API server reject the CRD or every update, so set no default.
         return None
     for generation in (-1, 0):  # both are below the generation of a new object, which is 1
         default = {**status.get("default", {}), "observedGeneration": generation}
@@ -139,8 +139,8 @@ def _convert_constraints(schema: Json, path: str) -> None:
             schema[limit] = stricter(schema[flag], schema.get(limit, schema[flag]))
             schema[flag] = schema[limit] == schema[flag]
     if "format" in schema and schema.get("type") == "string":
-        # kube-apiserver 1.34 wrongly accepts a list for a string field that has a format. These contradictory limits
-        # make it reject every list.
+        # kube-apiserver 1.34 wrongly accepts a list for a string field that has a format. No list can have at least 1
+        # and at most 0 items, so these limits make the API server reject every list.
         schema |= {"minItems": 1, "maxItems": 0}
     if "multipleOf" in schema and schema.get("type") == "number":
         raise TypeError(f"{path}: the API server rounds when it checks multiple_of on a float; use an integer")
@@ -178,7 +178,7 @@ def _convert_object(schema: Json, path: str) -> None:
 
 
 def _default(value: Any, schema: Json, path: str) -> Any:
-    """Return a default without the fields that the server would prune. Raises TypeError if it is invalid."""
+    """Return a default value without the fields that the API server would prune. Raise TypeError if it is invalid."""
     if value is not None and not _is_valid(value, schema):
         raise TypeError(f"{path}: the default {value!r} does not satisfy the type and constraints of the field")
     if isinstance(value, list):

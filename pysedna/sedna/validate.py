@@ -28,8 +28,9 @@ from pysedna.testing.apiserver.store.naming import subdomain_problem
 
 FieldErrors = Iterator[tuple[str, str]]
 """Pairs of a field path and a message that says what is wrong with the field."""
-# Errors that contain one of these texts are not reported. The first text only says that some rules were not checked.
-# The other texts mean that our in-memory API server lacks a feature or a CEL library that a real API server has.
+# API server errors that contain one of these texts are not reported as mistakes. `UNCHECKED.message` only says that
+# some rules were not checked. The other texts mean that the in-memory API server, which checks the manifests, lacks a
+# feature or a CEL library that a real API server has.
 _NOT_MISTAKES = (UNCHECKED.message, "by the embedded cluster", "need a real API server", "undeclared reference")
 
 
@@ -42,7 +43,7 @@ class Mistake:
 
 
 class Validator:
-    """Checks manifests against the CRDs in `crds`. Jobs are also checked against the rules of their `job_kinds`.
+    """Checks manifests against the CRDs in `crds`. A job is also checked against the rules of its kind in `job_kinds`.
 
     `host_paths` says which paths on the nodes the manager allows jobs to use.
     """
@@ -62,7 +63,7 @@ class Validator:
         self._known = list(dict.fromkeys([*served, *self._job_kinds]))
 
     def problems(self, text: str) -> Iterator[Mistake]:
-        """Yield the mistakes in the documents of a YAML or JSON file, in their order."""
+        """Yield the mistakes in the text of a YAML or JSON file, in the order in which they appear."""
         try:
             documents = list(yaml.load_documents(text))
         except YAMLError as error:
@@ -147,7 +148,8 @@ class Validator:
             return
         if namespaced:
             metadata = {"namespace": "default", **metadata}
-        # With "Strict", an unknown field hides all other mistakes, so a second attempt ignores unknown fields.
+        # With the field validation "Strict", the API server reports an unknown field and none of the other mistakes.
+        # To find the other mistakes, we send the object a second time with "Ignore".
         for validation in ("Strict", "Ignore"):
             try:
                 resource.create({**obj, "metadata": metadata}, field_validation=validation, dry_run=True)
@@ -157,7 +159,10 @@ class Validator:
 
 
 def _objects(document: Any) -> list[tuple[yaml.FieldPath, Any]]:
-    """Return the objects in a document with their paths. A `List`, as `kubectl get` prints it, has several objects."""
+    """Return the objects in a YAML document, each with its path in the document.
+
+    A document is a single object, unless it has the kind `List`, which `kubectl get` prints for several objects.
+    """
     if isinstance(document, dict) and document.get("kind") == "List" and isinstance(document.get("items"), list):
         return [(("items", index), item) for index, item in enumerate(document["items"])]
     return [((), document)]

@@ -1,5 +1,8 @@
 """Helpers for a Sedna worker: its settings, reports to the local controller, and the counters of joint inference.
 
+A worker is a program that trains, evaluates or serves a model in a pod. The local controller is Sedna's agent on the
+worker's node, which forwards the worker's reports to the manager.
+
 This file needs only the standard library of Python 3.8 or newer. Copy it into your image as `sedna_worker.py`, or
 import `pysedna.sedna.worker` where pysedna is installed. docs/sedna/workers.md says which worker gets which setting.
 """
@@ -24,7 +27,9 @@ T = TypeVar("T")
 _log = logging.getLogger(__name__)
 _MAX_PENDING = 100  # the number of reports that may wait to be sent
 _REQUEST_TIMEOUT = 10.0  # seconds
-_RESULT_TIMEOUT, _PROGRESS_TIMEOUT = 60.0, 5.0  # the seconds that `close` waits, with and without an unsent result
+# How many seconds `Reporter.close` waits by default. The first timeout applies if the result of a stage has not been
+# sent yet, and the second timeout applies otherwise.
+_RESULT_TIMEOUT, _PROGRESS_TIMEOUT = 60.0, 5.0
 
 
 class SettingError(Exception):
@@ -69,9 +74,10 @@ class _Variable(Generic[T]):
 
 
 class Settings:
-    """The environment variables that the manager sets for workers, as lower-case attributes. Use `settings`.
+    """The environment variables that the manager sets for workers, as lower-case attributes.
 
-    Reading an attribute raises SettingError if its variable is malformed, or is not set and has no default.
+    Use the instance `settings` of this module. Reading an attribute raises SettingError if the variable is malformed.
+    It also raises SettingError if the variable is not set and the attribute has no default.
     """
 
     namespace = _Variable(str)
@@ -144,11 +150,13 @@ class _Report(NamedTuple):
 
 
 class Reporter:
-    """Sends reports to the local controller in order, from its own thread. Thread-safe; create it after any fork.
+    """Sends a worker's reports to the local controller in order, from a background thread.
 
-    Reporting never blocks or raises: problems are logged. A report is retried until it is accepted or rejected.
-    A new report replaces any progress report that has not been sent yet. At most 100 reports wait to be sent; beyond
-    that, the oldest report is dropped.
+    The class is thread-safe. If your program forks, create the Reporter after the fork.
+
+    The methods that report never block or raise: problems are logged instead. A report is retried until the local
+    controller accepts or rejects it. A new report replaces any progress report that has not been sent yet. If more
+    than 100 reports are waiting to be sent, the oldest report is dropped.
 
     :param kind: the kind of the worker's job or service, such as "FederatedLearningJob".
     :param interval: the seconds between two attempts to send a report, and between two progress reports.
@@ -183,8 +191,9 @@ class Reporter:
         """Report the result of a stage of a learning job.
 
         :param stage: "train", "eval" or "deploy".
-        :param models: the resulting models. Each has the keys `format` and `url` (the location as this container sees
-            it). After an evaluation, each also has the key `metrics`.
+        :param models: the models that the stage has produced. Each model is a mapping with the keys `format` and
+            `url` (the model's location as this container sees it). After an evaluation, each model also has the key
+            `metrics`.
         """
         self._add(stage, "completed", None, models)
 
@@ -198,8 +207,8 @@ class Reporter:
     def close(self, timeout: float | None = None) -> bool:
         """Wait until the remaining reports are sent, and stop the thread. Return False if a result was lost.
 
-        A result is a report made by `completed` or `failed`. This method is called automatically when Python exits,
-        but not after `os._exit` or a signal without a handler.
+        A result is a report made by `completed` or `failed`. `close` is called automatically when Python exits, unless
+        the process is ended by `os._exit` or by a signal that has no handler.
 
         :param timeout: the seconds to wait. The default is 60 if a result has not been sent yet, and 5 otherwise.
         """
@@ -250,7 +259,7 @@ class Reporter:
         with self._changed:
             self._last_problem = ""
             self._remove(report)
-            # Let progress accumulate, so that a busy worker does not flood the manager.
+            # Pause before sending the next progress report, so that a busy worker does not flood the manager.
             self._changed.wait_for(lambda: self._closing or self._has_result(), self._interval)
 
     def _handle_failure(self, report: _Report, error: Exception) -> None:
@@ -298,7 +307,7 @@ def _request(kind: str, stage: str, status: str, info: object, models: Sequence[
         "ownerInfo": info,
         "results": [{**model, "url": _on_node(str(model["url"]))} if "url" in model else model for model in models],
     }
-    # The local controller rejects a whole report that contains NaN or Infinity, so they become null.
+    # The local controller rejects the whole report if it contains NaN or Infinity, so replace these values with null.
     plain = json.loads(json.dumps(_plain(message)), parse_constant=lambda _: None)
     url = f"{settings.lc_server}/sedna/workers/{settings.worker_name}/info"
     return Request(url, json.dumps(plain).encode(), {"Content-Type": "application/json"})
@@ -345,7 +354,7 @@ def _counts(value: Any) -> list[int]:
 def _describe(error: Exception) -> str:
     try:
         return str(error)
-    except Exception:  # noqa: BLE001 - the error may come from a class of the caller
+    except Exception:  # noqa: BLE001 - the error may be of a user-defined class whose __str__ raises
         return type(error).__name__
 
 
@@ -366,7 +375,7 @@ class InferenceCounters:
     def count(self, examples: Any = None, *, hard: Any = 0, cloud_unreachable: Any = 0) -> None:
         """Add to the counters, and report them. Never raises: a call with an invalid value is logged and not counted.
 
-        Each value is a number or a boolean. A value can also be an array, a tensor or a list, whose items are summed.
+        Each argument is a number or a boolean. It can also be an array, a tensor or a list, whose items are summed.
 
         :param examples: how many examples were answered. By default 1, or the number of items if `hard` is an array.
         :param hard: how many of the examples were hard examples, which the cloud worker should answer.
@@ -378,7 +387,7 @@ class InferenceCounters:
         except Exception as error:  # noqa: BLE001 - converting the caller's values can raise anything
             self._reporter._note_loss(False, _describe(error))
             return
-        with self._lock:  # held while reporting, so that older totals never replace newer ones
+        with self._lock:  # keep the lock while reporting, so that a report of older totals never replaces newer totals
             self._examples += examples
             self._hard += hard
             self._cloud_unreachable += cloud_unreachable

@@ -43,11 +43,13 @@ class Limits:
     so the default is longer than that.
     """
     waiting: int = 512
-    """The maximum number of waiting connections, which are the connections that are neither active nor idle."""
+    """The maximum number of waiting connections: those in the phases RECEIVING, QUEUED and SENDING."""
     grace_seconds: float = 1.0
-    """How long a waiting connection is safe from eviction, so that a burst of real clients is served in turn.
+    """How long a connection that is neither active nor idle is safe from being closed to make room for a new one.
 
-    For a while after an eviction, only a tenth of this time applies, so that the listen queue keeps moving in a flood.
+    This grace period lets a burst of legitimate clients be served in turn. For a while after a connection has been
+    closed to make room, only a tenth of this time applies, so that the listen queue keeps moving during a flood of
+    connections.
     """
 
 
@@ -75,8 +77,8 @@ class _State:
 class Connections(Generic[C]):
     """The open connections of one server. Not thread-safe. Times are in seconds.
 
-    Several methods return connections that the caller must close. Those connections have already been removed, and
-    later calls ignore them.
+    Several methods return connections that the caller must close. This class has already stopped tracking those
+    connections, and ignores them in later calls.
     """
 
     def __init__(self, limits: Limits) -> None:
@@ -125,7 +127,8 @@ class Connections(Generic[C]):
     def send(self, connection: C, size: int, now: float) -> list[C]:
         """Start sending a response of `size` bytes, and return the connections to close in order to free memory.
 
-        A response is counted as at most one eighth of `buffered_bytes`, so that responses of any size can be sent.
+        At most one eighth of `buffered_bytes` is counted for a response. Otherwise a response that is larger than the
+        limit would get its own connection closed.
         """
         self.enter(connection, Phase.SENDING, now)
         if state := self._states.get(connection):
@@ -152,7 +155,10 @@ class Connections(Generic[C]):
             self.charge(connection, -min(size, state.size))
 
     def should_pause(self, connection: C) -> bool:
-        """Return whether to pause reading a large body, so that a larger request can finish within the memory limit."""
+        """Return whether to pause reading the body of this connection's request, because memory is getting short.
+
+        The pause lets a connection that has already buffered more data finish its request within the memory limit.
+        """
         state, limit = self._states.get(connection), self._limits.buffered_bytes
         if state is None or self._size <= limit // 2 or state.size <= limit // 128:
             return False
@@ -161,8 +167,9 @@ class Connections(Generic[C]):
     def make_room(self, now: float) -> list[C]:
         """If the server is full, return a connection to close so that a new connection can be accepted.
 
-        The peer with the most waiting connections loses its oldest waiting connection. The list is empty if there is
-        no waiting connection, or if the chosen connection is still within its grace period.
+        Only a waiting connection (one that is neither active nor idle) is closed. Of the IP address with the most
+        waiting connections, the connection that has waited longest is chosen. The returned list is empty if there is no
+        waiting connection, or if the chosen connection has not yet waited for its grace period.
         """
         waiting, grace = self._waiting, self._limits.grace_seconds
         if not self.full() or not waiting:
@@ -183,7 +190,7 @@ class Connections(Generic[C]):
         return expired
 
     def may_keep_alive(self) -> bool:
-        """Return whether another connection may stay open after its response.
+        """Return whether one more connection can be kept open after its response, to wait for the next request.
 
         Idle connections may take up at most half of the connection limit.
         """

@@ -39,12 +39,17 @@ Handler = Callable[[web.BaseRequest, bytes], Awaitable[web.StreamResponse]]
 """A function that answers a request, given its body. Until the handler calls `activate`, it may be cancelled."""
 
 _POLL = 0.01  # seconds between checks while the server is full or is stopping
-_MAX_PAUSE = 3.0  # seconds that reading a large body may pause for memory; limited, as stalled clients may hold it
+# The maximum seconds for which reading a large body is paused until other connections free memory. The pause is
+# limited, because a stalled client might not free its memory.
+_MAX_PAUSE = 3.0
 _ACCEPT_BATCH = 64
 _BUFFER = 16 << 10  # bytes; one TLS record
 _LINE_COST = 300  # bytes of memory for a parsed header or chunk, apart from its text
-_HEADER_COPIES = 3  # aiohttp keeps headers as bytes, and as text with up to two bytes per character
-_ERROR_COPIES = 16  # after a malformed chunk, aiohttp queues errors that quote all further input
+# A byte of a header is counted this many times, because aiohttp keeps headers both as bytes and as text, and the text
+# takes up to two bytes per character.
+_HEADER_COPIES = 3
+# A byte that follows a malformed chunk is counted this many times, because aiohttp queues errors that quote such input.
+_ERROR_COPIES = 16
 _MALFORMED = (HttpProcessingError, web.RequestPayloadError)
 
 _log = logging.getLogger(__name__)
@@ -86,7 +91,8 @@ class HttpServer:
     :param tls: returns the TLS context for a new connection
     :param error_response: builds the response to a request that exceeds a limit, from a status and a message
     :param on_stop: called on the event loop after the server has stopped listening; use it to end streaming responses
-    :param cancel_active: whether a handler is cancelled when its client disconnects, even after `activate`
+    :param cancel_active: whether a client's disconnect also cancels a handler that has already called `activate`.
+        Before that call, a disconnect always cancels the handler
     """
 
     def __init__(
@@ -189,7 +195,7 @@ class HttpServer:
         self._loop.call_later(self._limits.request_seconds / 10, self._expire)
 
     def _discard(self, size: int) -> None:
-        """Count the bytes of a connection that closed in the middle of a request, and collect garbage if they add up.
+        """Add up the bytes that closed connections have left behind, and collect garbage once the sum is large.
 
         After a parse error or a cancelled handler, reference cycles keep the received data alive. Python schedules
         garbage collection by the number of objects, not by their size, so hundreds of megabytes could pile up.
@@ -401,7 +407,8 @@ class _Connection(asyncio.Protocol):
             self.pipelines = True
             return
         elif phase is Phase.SENDING and self._request is None:
-            # Ignore the rest of a rejected request. Closing the connection immediately could discard the response.
+            # Ignore the rest of a rejected request, but keep the connection open. If we closed it while the client is
+            # still sending, the client might never see our error response.
             return
         body = self._body
         self._charge(len(data) if body else _HEADER_COPIES * len(data) + _LINE_COST * data.count(b"\r\n"))

@@ -32,5 +32,5 @@ def _character_width(text: bytes) -> int:
     CPython stores all characters of a string at the width of the string's widest character.
     """
     if b"\\ud" in text or b"\\uD" in text or any(lead in text for lead in range(0xF0, 0xF5)):
-        return 8  # four bytes per character, plus the narrower copies that the decoder makes first
+        return 8  # four bytes per character, plus room for the narrower copies that the decoder makes on the way
     return 1 if text.isascii() and b"\\u" not in text else 2

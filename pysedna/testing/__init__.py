@@ -35,8 +35,8 @@ if TYPE_CHECKING:
     from pysedna.testing.cluster import LocalCluster, ProcessOptions
     from pysedna.testing.fake.client import Action, FakeClient
 else:
-    # These names are imported on first use. They need the extra "localcluster", which may not be installed, and pytest
-    # loads this package in every project.
+    # These names are imported on first use, because they need the extra "localcluster". pytest imports this package in
+    # every project that has pysedna installed, so the import must also succeed without that extra.
     _ON_FIRST_USE = {
         "Action": "pysedna.testing.fake.client",
         "FakeClient": "pysedna.testing.fake.client",

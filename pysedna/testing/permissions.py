@@ -1,8 +1,8 @@
-"""Checks the requests of a manager against the RBAC permissions that follow from the manager's declarations.
+"""Checks that the RBAC permissions that a manager declares cover the requests that the manager sends.
 
-A request that lacks a permission is recorded and then sent anyway. If it were rejected, the error would be retried, or
-caught by the reconcile function, and the requests after it would never be seen. Because nothing is rejected, a test
-fails only once, and lists all the declarations that are missing.
+A request that lacks a permission is recorded and then sent anyway. Rejecting the request would hide other missing
+permissions: the reconcile would be retried or would catch the error, and might never send its later requests. Because
+nothing is rejected, a test fails only once, and the failure lists all the declarations that are missing.
 """
 
 from __future__ import annotations
@@ -25,8 +25,8 @@ from pysedna.controller.rbac.roles import BINDINGS, ROLES, role_permit
 
 # Every authenticated user may create these kinds, through the ClusterRole system:basic-user.
 _FOR_ALL_USERS = ("SelfSubjectAccessReview", "SelfSubjectReview", "SelfSubjectRulesReview")
-# To bind a role, a user needs either the verb "bind" on the role or all permissions that the role grants. The rules of
-# the built-in roles vary between clusters, so the check requires "bind" for them.
+# To bind a role, a user needs either the verb "bind" on the role or all permissions that the role grants. The
+# permissions that a built-in role grants vary between clusters, so for these roles this module accepts only "bind".
 _BUILT_IN_ROLES = re.compile(
     "ClusterRole/(view|edit|admin|cluster-admin|system:.*)|Role/extension-apiserver-authentication-reader"
 )
@@ -53,7 +53,7 @@ class Grant(NamedTuple):
 
 
 class AccessLog:
-    """A record of the permissions needed by the requests of the clients that `observe` has returned.
+    """Records which permissions are needed by the requests of a client. To record a client, wrap it with `observe`.
 
     Requests sent with `Client.raw` are not recorded. Thread-safe.
     """
@@ -67,7 +67,10 @@ class AccessLog:
         return client.wrap(lambda backend: cast(Backend, _ObservedBackend(backend, self)))
 
     def record(self, request: Request, accesses: Iterator[Access]) -> None:
-        """Record the accesses that `request` needs, and the privilege escalation check if the request has one."""
+        """Record the permissions (`accesses`) that `request` needs.
+
+        If the request writes a role or binds a built-in role, also record its privilege escalation check (`Grant`).
+        """
         target = request.key or request.namespace
         cause = f"{request.verb} {request.resource} {target}".rstrip()
         for access in accesses:
@@ -78,7 +81,7 @@ class AccessLog:
     def assert_permitted(self, manager: Manager) -> None:
         """Raise AssertionError unless the permissions of `manager` allow all recorded requests.
 
-        The message lists the declarations to add.
+        The error message lists the `manager.permit` calls that are missing.
         """
         __tracebackhide__ = True
         served = manager.client.resources()
@@ -186,8 +189,8 @@ def _for_grant(grant: Grant, cause: str) -> str:
 def _may_have_created(apply: Request, response: bytes) -> bool:
     """Return whether a server-side apply request may have created its object.
 
-    A `Backend` does not return the status code, which would show a creation. Instead, assume that the object may be
-    new if the response lists no field manager other than the request's.
+    The status code would show whether the object was created, but a `Backend` does not return the status code. This
+    function therefore assumes a creation if the response lists no field manager other than the one in the request.
     """
     managers = {entry.get("manager") for entry in _metadata(response).get("managedFields") or ()}
     return not apply.subresource and managers <= {apply.query.get("fieldManager")}

@@ -29,21 +29,23 @@ def reconcile_once(
 ) -> Result | None:
     """Reconcile one object as a newly started operator would, and return the result of the reconcile.
 
-    An exception from the reconcile is raised to the caller. Children, status and finalizer are written as in
-    production. Nothing is retried, tasks do not run, and events are not written.
+    An exception from the reconcile is raised to the caller. The object's children, status and finalizer are written as
+    in production. Nothing is retried, the operator's background tasks do not run, and Events are not written.
 
     :param setup: a function that adds the controller to a manager
     :param client: the client to use, such as a `FakeClient` that contains the object
     :param key: an `ObjectKey`, "namespace/name", or "name" for a cluster-scoped kind
     :param name: the name of the controller, if `setup` adds several controllers
     :param cascade: act as an operator that was running when the object was deleted, and has seen that the deletion
-        cascades. A newly started operator cannot know the deletion policy, so it keeps the children outside the
-        object's namespace
-    :param lifespans: maps each lifespan that should not run to the value to use in its place
+        cascades to the children. Without this option, the operator does not know the deletion policy, and keeps the
+        children that are outside the object's namespace
+    :param lifespans: replacements for functions that were added with `Manager.lifespan`. Each key is such a function,
+        which is then not run. Its value is used in place of the resource that the function would provide
     :param rbac: check the requests against `pysedna.controller.Manager.permissions`
     :raises AssertionError: a permission is missing; the message shows the line to add to `setup`
-    :raises ValueError: `name` does not select exactly one controller, or no object of the controller's kind can have
-        this key, or `cascade` is set for a plain controller or for an object that is not being deleted
+    :raises ValueError: `name` does not select exactly one controller, or `key` is not valid for the controller's kind.
+        Also raised if `cascade` is set although the object is not being deleted, or although the controller was not
+        added with `Manager.reconciler`
     """
     __tracebackhide__ = True
     log = AccessLog()
@@ -57,7 +59,8 @@ def reconcile_once(
     with manager.informers:
         manager.informers.start()
         (driver := Driver(found[0])).wait_for_caches(_SYNC_SECONDS)
-        # Raise ScopeError for a key outside the cache's scope. The reconcile would mistake it for a deleted object.
+        # Look the key up only to raise ScopeError if the key is outside the cache's scope. Without this check, the
+        # reconcile would not find the object in the cache, and would conclude that the object was deleted.
         found[0].cache.informer.lister.get(key)
         try:
             return driver.run_once(as_key(key), cascade=cascade)

@@ -32,13 +32,14 @@ def assert_round_trips(
     """Check that objects are unchanged after a conversion to another version and back, as Kubernetes requires.
 
     Each conversion is checked in both directions. Hypothesis generates the objects, including their status, from a
-    fixed seed. All of them are valid for the schema and its validation rules. This function needs the extra
+    fixed seed. All generated objects satisfy the schema and its validation rules. This function needs the extra
     ``localcluster``.
 
     :param setup: a function that declares the conversions with `Manager.conversion`
-    :param strategies: Hypothesis strategies for the fields that accept fewer values than their schema allows, by class
-        and path: ``{CronJob: {".spec.schedule": st.sampled_from(["0 * * * *"])}}``. The strategies must generate JSON
-        values. In a path, ``[]`` stands for the items of a list or dict, as in ".spec.ports[].name"
+    :param strategies: Hypothesis strategies for fields in which your code accepts fewer values than the schema allows.
+        The outer key is the class, and the inner key is the path of the field:
+        ``{CronJob: {".spec.schedule": st.sampled_from(["0 * * * *"])}}``. The strategies must generate JSON values. In
+        a path, ``[]`` stands for the items of a list or dict, as in ".spec.ports[].name"
     :param max_examples: the number of objects per conversion and direction
     :raises AssertionError: an object does not survive the round trip. The message shows the smallest such object, and
         either the fields that changed or the exception that the conversion raised
@@ -74,7 +75,7 @@ class _RoundTrip:
         (self._start, self._kind), self._other = kind_of(source), kind_of(target).api_version
 
     def search(self, overrides: Mapping[str, SearchStrategy[Any]], max_examples: int) -> Json | None:
-        """Return the smallest object that fails the check, or None."""
+        """Return the smallest generated object that does not survive the round trip, or None if all objects do."""
         from hypothesis import HealthCheck, Phase, errors, find, settings
 
         options = settings(
@@ -94,7 +95,7 @@ class _RoundTrip:
             raise ValueError(f"no generated {name} is valid: pass strategies for the fields that have rules") from None
 
     def check(self, obj: Json) -> None:
-        """Raise AssertionError unless the object comes back unchanged."""
+        """Raise AssertionError unless `obj` is unchanged after a conversion to the other version and back."""
         __tracebackhide__ = True
         lines = [_show(obj)]
         title = f"{self._kind} from {_version(self._start)} to {_version(self._other)} and back"

@@ -28,7 +28,7 @@ def running_manager(
 ) -> Iterator[Manager]:
     """Run a manager on another thread during a ``with`` block.
 
-    Leaving the block stops the manager. If the manager ended with an exception, that exception is raised then.
+    Leaving the block stops the manager. If the manager failed with an exception, leaving the block raises it.
 
     >>> from pysedna.testing import FakeClient
     >>> def setup(manager):
@@ -42,7 +42,8 @@ def running_manager(
         are not checked against the manager's permissions
     :param namespaces: passed to `pysedna.controller.Manager`
     :param leader_election: passed to `pysedna.controller.Manager`
-    :param lifespans: maps each lifespan that should not run to the value to use in its place
+    :param lifespans: replacements for functions that were added with `Manager.lifespan`. Each key is such a function,
+        which is then not run. Its value is used in place of the resource that the function would provide
     :param rbac: check the manager's requests against `pysedna.controller.Manager.permissions`
     :raises AssertionError: at the end of the block, if a permission is missing; the message shows the line to add to
         `setup`

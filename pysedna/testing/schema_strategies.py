@@ -34,7 +34,8 @@ _ANY = _SCALAR | st.lists(_SCALAR, max_size=2) | st.dictionaries(st.text(), _SCA
 def values(schema: Json, overrides: Overrides, path: str = "") -> st.SearchStrategy[Any]:
     """Return a strategy for the values that `schema` allows.
 
-    :param overrides: strategies that replace the generated strategies, keyed by paths in the format of `paths`
+    :param overrides: strategies to use instead of the ones derived from the schema. Each key is the path of a field,
+        such as ".spec.ports[].name"
     :param path: the position of `schema` within the schema of the whole object
     """
     if path in overrides:
@@ -105,8 +106,8 @@ def _strings(schema: Json) -> st.SearchStrategy[str]:
         return st.dates().map(str)
     if "pattern" not in schema:
         return st.text(min_size=least, max_size=most)
-    # Unlike in Python, \d and \w match only ASCII in the API server's regular expressions, and $ does not match before
-    # a final newline.
+    # The API server's regular expressions differ from Python's in two ways: \d and \w match only ASCII characters, and
+    # $ does not match before a final newline.
     pattern = schema["pattern"].replace(SEPARATORS, _SEPARATORS)
     matches = st.from_regex(re.compile(pattern, re.ASCII)).map(lambda text: text.removesuffix("\n"))
     return matches.filter(lambda text: least <= len(text) <= (math.inf if most is None else most))

@@ -50,28 +50,32 @@ def local_webhooks(
 ) -> Iterator[None]:
     """Serve the webhooks of a manager, and make a `LocalCluster` or `ControlPlane` call them within the block.
 
-    The manager does not have to be running, because this function opens the manager's lifespans itself. The webhook
-    server listens on a loopback address with a new certificate, which is created with ``openssl``. The webhook
-    configurations are named after the manager, and apply only to the manager's namespaces.
+    The manager does not have to be running, because this function itself opens the resources that were added with
+    `Manager.lifespan`. The webhook server listens on a loopback address with a new certificate, which is created with
+    ``openssl``. The webhook configurations are named after the manager, and apply only to the manager's namespaces.
 
     :param manager: a manager whose webhooks have all been declared. The CRDs that the webhooks refer to must be
         installed already, or be among `crds`
-    :param crds: CRDs to install first. They stay installed after the block. CRDs with conversions need a real control
-        plane, and their objects can be converted only within the block. Without `crds`, conversions are not used
+    :param crds: CRDs to install first. They stay installed after the block. The manager's conversions are used only
+        for these CRDs. A CRD with conversions needs a real control plane, and its objects can be converted only within
+        the block
     :param client: a client that may write webhook configurations and Leases; by default the manager's client
-    :param keep: leave the webhook configurations in place after the block. The writes that they match then fail until
-        the next call of this function replaces the configurations
-    :param lifespans: maps each lifespan that should not run to the value to use in its place
+    :param keep: leave the webhook configurations in place after the block. Because the webhook server has stopped by
+        then, writes that match the configurations fail until the next call of this function replaces them
+    :param lifespans: replacements for functions that were added with `Manager.lifespan`. Each key is such a function,
+        which is then not run. Its value is used in place of the resource that the function would provide
     :raises ApiError: a webhook configuration or a CRD is rejected
     :raises ServerStartError: the API server has not called the webhook server within a minute
     :raises ValueError: the client is a `FakeClient` or connects to a remote cluster, or the conversions do not match
         the versions of `crds`
     """
-    # Imported here, because pysedna.admission needs an extra, and pytest loads this package in every project.
+    # pysedna.admission needs an extra that might not be installed. Import it only here, because pytest imports
+    # pysedna.testing in every project that has pysedna installed.
     from pysedna.admission import Certificate
     from pysedna.admission.serve import server_for
 
-    # In production, the manager does not send the requests below, so exclude them from the check of its permissions.
+    # The requests below only set up the test, and the manager does not send them in production. Use a client whose
+    # requests are not checked against the manager's RBAC permissions.
     client = unobserved(client or manager.client)
     if not is_loopback(urlsplit(client.server).hostname or ""):
         raise ValueError(
@@ -113,8 +117,8 @@ class _Probe:
     """Replaces webhook configurations, and waits until they are in effect.
 
     An API server reads webhook configurations from a cache, and does not report when a change has reached that cache.
-    Therefore each configuration gets an additional probe webhook, which matches only a dry-run request that this class
-    sends. Once the API server calls the probe webhook, the configuration is in effect.
+    To detect that moment, each configuration gets an additional probe webhook, which matches only a dry-run request
+    that this class sends. Once the API server calls the probe webhook, the configuration is in effect.
     """
 
     def __init__(self, client: Client, name: str) -> None:

@@ -42,9 +42,12 @@ class Capabilities:
     maps: Capability
     """Whether this process can create BPF maps."""
     pins: Capability
-    """Whether this process can open the pinned map, or pin a new map at that path."""
+    """Whether this process can open the pinned BPF map of priorities, or pin a new map in its place."""
     evaluator: Capability
-    """Whether the kernel can follow the map, through our evaluator or a program that already uses the pinned map."""
+    """Whether the kernel can choose OOM victims by the priorities in the BPF map.
+
+    This is the case if our BPF program can be loaded, or if another program already uses the pinned map.
+    """
     kills: Capability
     """Whether this process can observe OOM kills."""
     lower_scores: Capability

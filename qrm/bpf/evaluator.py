@@ -3,8 +3,9 @@
 The evaluator needs a kernel hook. ByteDance's kernels call `bpf_oom_evaluate_task(task, oc)` for each process that
 could be killed. A program attached to this hook decides whether the process replaces the victim chosen so far. The
 evaluator chooses the process whose container has the lower priority in the map. If the priorities are equal, it chooses
-the process that the kernel would choose. So pods with the priority 300 are killed after all other pods, and processes
-without a map entry are killed last. Mainline Linux has no such hook, but a kernel module may add it.
+the process that the kernel would choose. Pods with the highest priority, 300, are therefore killed after all other
+pods. Processes without a map entry are killed last of all. Mainline Linux has no such hook, but a kernel module can add
+it.
 """
 
 from __future__ import annotations
@@ -34,7 +35,9 @@ _BTF = Path("/sys/kernel/btf")
 
 
 def attach_evaluator(priorities: HashMap) -> BpfObject:
-    """Load and attach the evaluator. It stays attached until the returned object is closed.
+    """Load and attach the evaluator, the BPF program that chooses OOM victims by their priority in the map.
+
+    The program stays attached until the returned object is closed.
 
     :raises BpfError: the kernel has no hook or rejects the program, or another program already uses the map (only a
         process with CAP_SYS_ADMIN can detect such a program)
@@ -47,11 +50,11 @@ def attach_evaluator(priorities: HashMap) -> BpfObject:
 
 
 def attach_policy(path: Path, priorities: HashMap) -> BpfObject:
-    """Attach the programs in a user's object file instead of the evaluator.
+    """Attach a custom OOM policy, which consists of the programs in a user's BPF object file.
 
     The programs stay attached until the returned object is closed.
 
-    :raises BpfError: the file is invalid or does not define the map, or the kernel rejects a program
+    :raises BpfError: the file is invalid or does not define the map `oom_priority`, or the kernel rejects a program
     """
     policy = BpfObject(path, maps={MAP: priorities})
     policy.attach()
@@ -59,17 +62,17 @@ def attach_policy(path: Path, priorities: HashMap) -> BpfObject:
 
 
 def load_evaluator(priorities: HashMap) -> BpfObject:
-    """Load the evaluator without attaching it.
+    """Load our BPF program that chooses OOM victims, without attaching it.
 
-    :raises BpfError: the kernel has no hook or rejects the program, or the hook is in a module and this process lacks
-        CAP_SYS_ADMIN
+    :raises BpfError: the kernel lacks the hook `bpf_oom_evaluate_task` or rejects the program. The error is also raised
+        if a kernel module provides the hook and this process lacks CAP_SYS_ADMIN.
     """
-    _check_hook()  # loading would fail too, but its error message would not show that the hook is the cause
+    _check_hook()  # without the hook, loading would fail too, but with an error message that does not name the cause
     return BpfObject(_OBJECT, maps={MAP: priorities}, constants=CONSTANTS)
 
 
 def users(priorities: HashMap) -> list[str]:
-    """Return the names of the programs that use the map, except for the evaluator.
+    """Return the names of the BPF programs that use the map, except for our own program in `evaluator.bpf.c`.
 
     The list is empty if this process is not allowed to list programs.
     """

@@ -1,9 +1,11 @@
 """`MapInitializer`: opens or creates the BPF map of priorities, and attaches the evaluator, in the background.
 
-How the map is obtained depends on the kernel and on who owns its OOM policy. So, as in Katalyst, users can register
-init functions that provide the map. An init function that loads a custom OOM policy returns the map that this policy
-reads. For a policy in a BPF object file, register the path of the file instead of a function. The registered functions
-and files are called sources.
+The evaluator is our BPF program that chooses OOM victims by their priority in the map.
+
+How the map is obtained depends on the kernel, and on whether other software controls the kernel's OOM policy. So, as in
+Katalyst, users can register init functions that provide the map. An init function that loads a custom OOM policy
+returns the map that this policy reads. For a policy in a BPF object file, register the path of the file instead of a
+function. The registered functions and files are called sources.
 """
 
 from __future__ import annotations
@@ -43,13 +45,16 @@ InitFunction = Callable[[MapConfig], HashMap | None]
 """A function that returns the map of priorities, or None if the function does not apply to this machine.
 
 The map must have `u64` keys and `s64` values. The caller takes ownership of the map, and pins it at `config.path` if
-nothing is pinned there. The function may be slow, and may raise any exception. It is called again if the pin
-disappears.
+nothing is pinned there. The function may be slow, and may raise any exception. It is called again if the pinned file at
+`config.path` is removed.
 """
 
 
 def reuse_or_create(config: MapConfig) -> HashMap:
-    """Open the pinned map and check its type, or create and pin a new map. By default, this source is tried last."""
+    """Open the pinned map and check its type, or create and pin a new map.
+
+    By default, this function is tried after all other registered ways to get the map.
+    """
     return HashMap.open_or_create(config.path, name=config.name, max_entries=config.max_entries)
 
 
@@ -69,7 +74,7 @@ class MapSource(NamedTuple):
     name: str
     function: InitFunction
     attach: Attach | None = None
-    """A function that attaches the source's own BPF programs; None to attach the evaluator."""
+    """A function that attaches custom BPF programs for this map; None to attach our own program, `evaluator.bpf.c`."""
 
 
 class InitRegistry:
@@ -80,11 +85,12 @@ class InitRegistry:
         self.register("reuse or create", reuse_or_create, order=1000)
 
     def register(self, name: str, source: InitFunction | str | os.PathLike[str], *, order: int = 0) -> None:
-        """Add a source of the map, or replace the source that has the same name.
+        """Register a function or object file that provides the map. Replace any registration with the same name.
 
         An object file must define a hash map `oom_priority` from `__u64` to `__s64`, which is replaced with the pinned
-        map. The file's programs are attached instead of the evaluator, each to the hook that its section name
-        specifies. If attaching fails, no program is attached, and `MapStatus.evaluator` contains the reason.
+        map. The file's programs then choose the OOM victims instead of our own program, `evaluator.bpf.c`. Each program
+        is attached to the hook that its section name specifies. If attaching fails, no program is attached, and
+        `MapStatus.evaluator` contains the reason.
 
         :param name: identifies the source
         :param source: a function that opens or creates the map for a `MapConfig`, or the path of a BPF object file
@@ -106,19 +112,19 @@ class InitRegistry:
 
 _registry = InitRegistry()
 register_init = _registry.register
-"""Add a source to the registry that every `MapInitializer` uses by default; see `InitRegistry.register`."""
+"""Register a way to get the map in the registry that `MapInitializer` uses by default. See `InitRegistry.register`."""
 
 
 @dataclass(frozen=True, slots=True)
 class MapStatus:
-    """Whether the map is available and the evaluator is attached, with the reason if not."""
+    """Whether the map is available and the BPF program that reads the map is attached, with the reason if not."""
 
     source: str = ""
-    """The name of the source that provided the map; empty if there is no map."""
+    """The name of the registered function or object file that provided the map; empty if there is no map."""
     problem: str = "not initialized yet"
     """The reason why there is no map; empty if the map is available."""
     evaluator: str = "not attached yet"
-    """The reason why the evaluator, or the object file that replaces it, is not attached; empty if it is attached."""
+    """The reason why the BPF program that chooses OOM victims is not attached; empty if it is attached."""
 
 
 class MapInitializer:
@@ -129,9 +135,10 @@ class MapInitializer:
     Call `current` and `close` from one thread at a time, because both may close a map that `current` returned before.
 
     :param config: where the map is pinned, and its size; None for the defaults
-    :param registry: the sources that may provide the map
+    :param registry: the functions and object files that may provide the map
     :param attach: a function that attaches a program which reads the map. The program stays attached until the
-        function's result is closed. The function is not used if the source of the map is an object file.
+        function's result is closed. If a registered object file provides the map, that file's programs are attached
+        instead.
     """
 
     def __init__(
@@ -157,16 +164,16 @@ class MapInitializer:
 
     @property
     def status(self) -> MapStatus:
-        """The current state of the map and the evaluator. May be read from any thread."""
+        """The current state of the map and of the BPF program that reads the map. May be read from any thread."""
         with self._lock:
             return MapStatus(self._source, "" if self._map else self._problem, self._program_problem)
 
     def start(self) -> None:
-        """Start a thread that tries the registered sources now, and then every 5 s until a source returns a map."""
+        """Start a thread that calls the registered init functions now, and then every 5 s until one returns a map."""
         self._thread.start()
 
     def current(self) -> HashMap:
-        """Return the currently pinned map without blocking. If the pin was replaced, return the new map.
+        """Return the currently pinned map without blocking. If a different map has been pinned since, return that map.
 
         :raises BpfError: there is no map (yet); the message says why
         """
@@ -190,7 +197,7 @@ class MapInitializer:
             return self._map
 
     def close(self) -> None:
-        """Detach the program and close the map. The map stays pinned and keeps its entries."""
+        """Detach the BPF program and close the map. The map stays pinned and keeps its entries."""
         self._stopped = True
         self._wake.set()
         if self._thread.ident is not None:
@@ -210,7 +217,7 @@ class MapInitializer:
         self.close()
 
     def attempt(self) -> None:
-        """Obtain a map if there is none, and attach the program if the map is new.
+        """Obtain a map if there is none. If the map is new, attach the BPF program that reads it.
 
         The background thread calls this method every 5 s.
         """
@@ -267,9 +274,10 @@ class MapInitializer:
             raise
 
     def _use_map(self) -> None:
-        """Attach the program to the pinned map, once for each map."""
+        """Attach the BPF program that reads the pinned map. Attaching is tried only once for each map."""
         try:
-            pinned = HashMap.open_pinned(self.config.path)  # a second handle, which `current` does not close
+            # Open a second handle instead of using `self._map`, which `current` might close in another thread.
+            pinned = HashMap.open_pinned(self.config.path)
         except BpfError:  # `current` handles a missing or unusable pin
             return
         with pinned:

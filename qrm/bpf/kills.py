@@ -48,7 +48,7 @@ class KillObserver:
 
     Only one thread at a time may use an observer. To wait for kills with `select` or a similar call, use `fileno`.
 
-    :raises BpfError: this process may neither load the program nor read the kernel's log
+    :raises BpfError: this process can neither load the BPF program that reports kills nor read the kernel log
     """
 
     def __init__(self) -> None:
@@ -174,7 +174,8 @@ class KillLog:
         kills = []
         for line in lines:
             if reason := self._REASON.search(line):
-                # The kernel writes this line before it kills, but at most ten times in five seconds.
+                # The kernel logs this line, with the reason, before it kills. It logs at most ten such lines in five
+                # seconds, so some kills have no reason.
                 pid = int(reason["pid"])
                 limit = reason["limit"] or ("/" if reason["constraint"] == "NONE" else "")
                 self._reasons[pid] = Kill(pid, reason["command"], None, reason["cgroup"], limit)
@@ -188,7 +189,7 @@ class KillLog:
     def complete(self, kill: Kill) -> Kill:
         """Return `kill` with the details from the kernel log."""
         reason = self._reasons.get(kill.pid)
-        # If the commands differ, the log entry is about an earlier process that had the same ID.
+        # If the command names differ, the log entry is about an earlier process that had the same process ID.
         if reason is None or kill.command not in ("", reason.command):
             return kill
         return replace(reason, cgroup_id=kill.cgroup_id)

@@ -24,7 +24,7 @@ ON_RECORD = ctypes.CFUNCTYPE(c_int, c_void_p, c_void_p, c_size_t)
 _SONAME = "libbpf.so.1"
 _PRINT = ctypes.CFUNCTYPE(c_int, c_int, c_char_p, c_void_p)
 _WARNING = 0
-_LOG_LINES = 8  # the last lines are enough, because the verifier's log ends with the reason for the failure
+_LOG_LINES = 8  # how many lines of libbpf's output are kept; the BPF verifier gives its reason in the last lines
 
 # The signatures of libbpf's functions, as {name: (result type, *argument types)}. All of them exist since libbpf 1.0.
 _FUNCTIONS: dict[str, tuple[Any, ...]] = {
@@ -142,4 +142,4 @@ def _on_print(level: int, template: bytes, va_list: int) -> int:
     return 0
 
 
-_ON_PRINT = _PRINT(_on_print)  # must live as long as libbpf may call it
+_ON_PRINT = _PRINT(_on_print)  # keep a reference, so that the callback is not freed while libbpf can still call it

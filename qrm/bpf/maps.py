@@ -92,7 +92,8 @@ class HashMap:
     def __init__(self, fd: int, *, what: str = "the map") -> None:
         """Take ownership of `fd`, which is closed if this constructor raises. See also `create` and `open_pinned`."""
         self._fd = fd
-        # The lock keeps `close` from running during a call. The descriptor's number could be reused for another file.
+        # The lock keeps `close` from running during a libbpf call. Otherwise the call could act on an unrelated file
+        # that has reused the number of the closed descriptor.
         self._lock = threading.Lock()
         self._what = what
         try:
@@ -133,7 +134,7 @@ class HashMap:
         """Open the map that is pinned at `path`. This needs only file permissions, not any capability.
 
         :param path: a file in a BPF file system, usually below /sys/fs/bpf
-        :raises BpfError: `errno` is ENOENT if nothing is pinned there, and EINVAL if it is another type of map
+        :raises BpfError: `errno` is ENOENT if nothing is pinned at `path`, and EINVAL if the map has another type
         """
         fd = call("bpf_obj_get", os.fsencode(path), attempt=f"open the map at {path}", remedies=_OPEN)
         return cls(fd, what=f"the map at {path}")
@@ -265,8 +266,8 @@ class HashMap:
     def _read_one_by_one(self) -> dict[int, int]:
         """Read all entries without batch operations, which do not exist before Linux 5.6.
 
-        The kernel restarts the iteration if the current key is deleted. The number of steps is therefore limited, so
-        that the loop always ends.
+        The kernel restarts the iteration if another process deletes the current key, which could go on forever. The
+        number of steps is therefore limited.
         """
         found: dict[int, int] = {}
         previous, key = None, _KEY.scalar()

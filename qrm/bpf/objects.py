@@ -90,7 +90,8 @@ class BpfObject:
         if (key, value) != (existing.key_size, existing.value_size):  # libbpf does not check this
             expected = f"keys of {existing.key_size} and values of {existing.value_size} bytes"
             raise BpfError(errno.EINVAL, f"{attempt}: expected {expected}, found {key} and {value}")
-        # Clear the pin path. Otherwise, libbpf would replace a map that is declared with LIBBPF_PIN_BY_NAME again.
+        # Clear the pin path. If the map is declared with LIBBPF_PIN_BY_NAME, libbpf would otherwise use the map at that
+        # path instead of `existing`.
         call("bpf_map__set_pin_path", defined, None, attempt=attempt)
         call("bpf_map__reuse_fd", defined, existing.fileno(), attempt=attempt)
 
@@ -101,7 +102,7 @@ class RingBuffer:
     def __init__(self, fd: int) -> None:
         self._fd = fd
         self._records: list[bytes] = []
-        self._callback = ON_RECORD(self._on_record)  # must live as long as libbpf may call it
+        self._callback = ON_RECORD(self._on_record)  # keep a reference for as long as libbpf can call the callback
         self._ring: int | None = call("ring_buffer__new", fd, self._callback, None, None, attempt="map a ring buffer")
 
     def fileno(self) -> int:

@@ -1,6 +1,6 @@
 """A private BPF file system for the demo.
 
-The file system is not mounted anywhere, so the demo cannot touch existing pins and cannot leave its own pins behind.
+The file system is not mounted anywhere, so the demo cannot touch existing pinned maps or leave its own maps behind.
 """
 
 from __future__ import annotations

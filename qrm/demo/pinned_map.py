@@ -1,7 +1,7 @@
 """The last part of the demo: an agent writes priorities to a pinned BPF map, and the entries survive an agent restart.
 
 The agent runs in a separate process (`map_agent`). The demo process keeps the map open only while it reads the entries.
-So while no agent is running, only the pin keeps the map alive.
+So while no agent is running, the map exists only because it is pinned.
 """
 
 from __future__ import annotations

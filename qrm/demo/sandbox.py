@@ -31,7 +31,7 @@ class Sandbox:
     The cgroup is removed and its programs are killed when the `with` block ends, or when this process is killed.
 
     :param limit: bytes of memory that all programs may use together
-    :raises QrmError: this process may not create such a cgroup
+    :raises QrmError: this process cannot create a cgroup with a memory limit
     """
 
     def __init__(self, limit: int) -> None:
@@ -70,7 +70,7 @@ class Sandbox:
         self._ends.close()
 
     def start(self, name: str, mib: int, priority: int) -> Pod:
-        """Start a program that uses `mib` MiB, and return it as a pod with this priority."""
+        """Start a program that uses `mib` MiB, and return a `Pod` that represents it and has this priority."""
         container = secrets.token_hex(32)
         os.mkdir(f"{self.root}/{container}")
         program = _python("program.py", str(max(mib - _INTERPRETER, 0)), cgroup=f"{self.root}/{container}")

@@ -22,7 +22,7 @@ from qrm.oom.score_adj import ScoreAdjuster
 _LIMIT = 200
 _SHOP, _SHOP_NEEDS = "web shop", 142
 _MARGIN = 4
-"""Extra MiB that the shop may allocate, because the sizes of the programs are not exact."""
+"""Extra MiB that the program "web shop" may allocate, because the sizes of the programs are not exact."""
 _PROGRAMS = {_SHOP: (150, 50), "search": (50, 45), "report": (-20, 40), "backup": (-80, 30)}
 """The programs of the demo, as {name: (priority, initial size in MiB)}."""
 _BACKENDS = """\
@@ -32,13 +32,13 @@ hook bpf_oom_evaluate_task."""
 _ORDINALS = ("first", "second", "third", "last")
 _FRAME = 0.1
 _LARGEST_STEP = 10
-"""The most MiB by which the shop grows per frame. It is less than the memory that one kill frees."""
+"""The most MiB that the program "web shop" allocates per frame. This is less than the memory that one kill frees."""
 _TIMEOUT = 60.0
 
 
 @dataclass(frozen=True, slots=True)
 class _Day:
-    """One part of the demo, in which the shop grows until it has the memory that it needs or is killed."""
+    """One part of the demo, in which the program "web shop" allocates memory until it has enough or is killed."""
 
     title: str
     priorities: bool
@@ -74,8 +74,8 @@ def run(console: Console, *, seconds: float = 20.0) -> int:
     """Run the demo, check the outcome of each step, and return the exit code: 0 if all parts worked, otherwise 1.
 
     The demo needs Linux and root. It changes nothing outside its own cgroups and its own BPF file system, which are
-    removed no matter how the demo ends. If a part cannot run on this machine, the demo prints the reason and continues
-    with the other backend.
+    removed no matter how the demo ends. The demo shows two backends, `oom_score_adj` and the BPF map. If one backend
+    cannot run on this machine, the demo prints the reason and continues.
 
     :param seconds: the approximate duration of the demo
     """
@@ -127,8 +127,8 @@ def _play(day: _Day, console: Console, seconds: float) -> None:
         end = time.monotonic() + _TIMEOUT
         while _SHOP not in killed and box.used(_SHOP) < _SHOP_NEEDS:
             view(_rows(day, box, killed), note)
-            # Request only one step of growth per frame. If the shop grew on its own while this process was paused, it
-            # could cause a second kill before the adjuster has reacted to the first.
+            # Let the shop program allocate only one step per frame. If it kept allocating while this process was
+            # paused, it could cause a second kill before `adjuster` has reacted to the first kill.
             if more := min(step, missing):
                 box.grow(_SHOP, more, _FRAME)
                 missing -= more

@@ -19,7 +19,7 @@ _EIGHTHS = " ▏▎▍▌▋▊▉"
 _COLORS = ("green", "cyan", "blue", "magenta")
 _WIDTH = 76
 _LINES = 2
-"""The number of lines reserved for the note. The height is fixed so that a longer note does not move the chart."""
+"""The number of lines reserved for the note below the chart. It is fixed so that a longer note moves nothing."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,7 +49,7 @@ def live(console: Console, title: str, limit: int) -> Iterator[View]:
 
 @contextlib.contextmanager
 def plain(console: Console, title: str, _limit: int) -> Iterator[View]:
-    """Yield a view that prints each line of the note once, followed by the memory that the programs use."""
+    """Yield a view for plain text. It prints each new line of a note, and then the memory use of the programs."""
     known: set[str] = set()
 
     def show(rows: Sequence[Row], note: str) -> None:
@@ -64,7 +64,7 @@ def plain(console: Console, title: str, _limit: int) -> Iterator[View]:
 
 
 def print_part(console: Console, title: str, content: RenderableType) -> None:
-    """Print a static part of the demo, in the style of `live` in a terminal and in the style of `plain` elsewhere."""
+    """Print a part of the demo that is not animated: as a panel in a terminal, and as indented lines elsewhere."""
     if console.is_terminal:
         console.print(_panel(title, content))
         return

@@ -30,7 +30,7 @@ _log = logging.getLogger(__name__)
 
 
 class EvictionKind(NamedTuple):
-    """The labels by which evictions are counted."""
+    """The labels of the Prometheus counter of evictions."""
 
     by: str
     """Who evicted the pod: "agent" or "kubelet"."""
@@ -39,7 +39,7 @@ class EvictionKind(NamedTuple):
 
 
 class EvictionManager:
-    """Watches the pods of a node for evictions. Start the manager only once, and before starting the source `pods`.
+    """Watches the pods of a node for evictions. Call `start` only once, and before `pods` is started.
 
     :param evict_below: evict when fewer bytes of memory are available; None to only report the kubelet's evictions
     """
@@ -91,7 +91,7 @@ class EvictionManager:
             return dict(self._counts)
 
     def check(self) -> str:
-        """Return why the agent is not evicting: evictions are disabled or on hold. Otherwise return "".
+        """Return why the agent is not evicting, if evictions are disabled or have to wait. Otherwise return "".
 
         :raises QrmError: evictions are enabled, but do not work
         """
@@ -131,7 +131,8 @@ class EvictionManager:
             self._problem = problem
             with self._condition:
                 if not self._stopping:
-                    # A failed request may still have evicted its pod. Wait longer, so that the cache can catch up.
+                    # A failed eviction request might still have evicted its pod. After a failure, wait longer, so that
+                    # the pod cache shows such an eviction before the next pod is chosen.
                     self._clock.wait(self._condition, RETRY_SECONDS if problem else POLL_SECONDS)
                 if self._stopping:
                     return
@@ -143,7 +144,7 @@ class EvictionManager:
         pods = self._present()
         self._check_access()
         if not complete:
-            return  # a pod that is missing from the cache may be the least important one
+            return  # the pod cache might be outdated, and a missing pod could be the one that should be evicted
         if not any(info.priority_applies for info in pods):
             return
         memory = self._meter.node(pods)
@@ -159,7 +160,8 @@ class EvictionManager:
                 hold = f"memory is low, but {choice.reason}"
             else:
                 self._evict(choice, pods, memory.available)
-                return  # leave `_hold` unchanged, so that the same reason is not logged again after each retry
+                # Keep the last reason for waiting in `_hold`. Otherwise it would be logged again after each retry.
+                return
         if hold and hold != self._hold:
             _log.info("%s", hold)
         self._hold = hold

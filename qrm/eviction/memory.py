@@ -56,7 +56,7 @@ class MemoryMeter:
         return Memory(min(self._capacity - _working_set(self._root), limit - _working_set(self._kubepods)), limit)
 
     def pods(self, pods: Collection[PodInfo]) -> list[PodInfo]:
-        """Return `pods` with `used` set to their working set. Pods without a cgroup here are returned unchanged."""
+        """Return `pods` with `used` set to their working set. A pod whose cgroup is not found is returned unchanged."""
         used = {}
         for uid, cgroup in self._cgroups(pods).items():
             try:

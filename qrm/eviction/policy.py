@@ -19,11 +19,12 @@ from qrm.qos import IGNORED
 GRACE_SECONDS = 10
 """The longest grace period that the agent gives an evicted pod.
 
-The period is short because the pod may keep allocating memory. The kubelet would give the pod almost no grace period.
+The period is short because the pod might keep allocating memory while it shuts down. For comparison, the kubelet gives
+an evicted pod almost no grace period.
 """
 
 WINDOW_SECONDS = 300.0
-"""How long an eviction is remembered. The kubelet also takes this long to clear the MemoryPressure condition."""
+"""How long an eviction is remembered. This equals the time that the kubelet takes to clear MemoryPressure."""
 
 MAX_EVICTIONS = 5
 """The maximum number of evictions within `WINDOW_SECONDS`."""
@@ -43,16 +44,19 @@ class Hold:
 class _Eviction:
     at: float
     controller: tuple[str, str]
-    """The namespace and the UID of the victim's controller.
+    """The namespace and the UID of the evicted pod's controller.
 
-    The namespace is included because a pod in any namespace can put any UID into its owner reference.
+    The UID alone would not be enough, because a pod in another namespace can put the same UID into its owner reference.
     """
     present: frozenset[str]
-    """The UIDs of the pods that were on the node at the time. A later pod of the same controller is a replacement."""
+    """The UIDs of the pods that were on the node at the time of the eviction.
+
+    A pod that has the same controller but is not in this set counts as a replacement for the evicted pod.
+    """
 
 
 class EvictionPolicy:
-    """Chooses victims, and remembers recent evictions. Not thread-safe.
+    """Chooses the pods to evict, and remembers recent evictions. Not thread-safe.
 
     In all methods, `pods` must be all pods on the node, and `now` is the time of a monotonic clock in seconds.
     """
@@ -65,7 +69,7 @@ class EvictionPolicy:
     def choose(self, pods: Collection[PodInfo], now: float) -> PodInfo | Hold:
         """Return the pod to evict, or a `Hold` if no pod should be evicted now. Call this method when memory is low.
 
-        Among pods with equal priority, the kubelet's order decides.
+        If several pods have the lowest priority, the pod that the kubelet would evict first is chosen.
         """
         self._forget(pods, now)
         for info in pods:
@@ -103,7 +107,8 @@ class EvictionPolicy:
         """Return the reason why a pod cannot be evicted now, or "" if it can be evicted."""
         if info.critical:
             return "is critical or static"
-        # A terminating pod with a longer grace period is still evicted, because the eviction shortens that period.
+        # If a terminating pod's grace period exceeds GRACE_SECONDS, evicting the pod still helps, because the eviction
+        # shortens that period.
         if info.terminating and info.grace_seconds <= GRACE_SECONDS:
             return "is already terminating"
         if now - self._rejected_at.get(info.pod.uid, -math.inf) < RETRY_SECONDS:

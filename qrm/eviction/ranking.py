@@ -17,7 +17,7 @@ from qrm.pods import STATUS_KEYS, Pod
 from qrm.qos import IGNORED
 
 _CRITICAL = 2_000_000_000  # the value of system-cluster-critical
-_EMPTY = 1 << 20  # a pod's cgroup uses fewer bytes than this if it has only the pause container, or no process
+_EMPTY = 1 << 20  # bytes; a pod's cgroup that uses less than this contains at most the pause container
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -65,7 +65,8 @@ class PodInfo:
     def estimated(self) -> Self:
         """Return a copy that describes the pod as running and as using exactly the memory that it requests.
 
-        A pod without a request is assumed to use one byte, because any use exceeds its request.
+        A pod without a request is assumed to use one byte, so that it counts as exceeding its request, as it would in
+        practice.
         """
         return replace(self, running=True, used=self.request or 1)
 
@@ -88,7 +89,10 @@ class PodInfo:
 
     @property
     def priority_applies(self) -> bool:
-        """Whether the OOM priority counts for evictions: the pod holds memory, and is neither critical nor ignored."""
+        """Whether the OOM priority counts for evictions of this pod.
+
+        The pod must hold memory, must not be critical, and must not have opted out with the priority `IGNORED`.
+        """
         return self.holds_memory and not self.critical and self.pod.priority != IGNORED
 
 
@@ -109,8 +113,9 @@ def spared(victim: PodInfo, others: Iterable[PodInfo]) -> PodInfo | None:
 def memory_request(obj: Mapping[str, Any]) -> int:
     """Return the memory request granted to a pod, in bytes, as the kubelet's `GetResourceRequestQuantity` computes it.
 
-    An in-place resize changes the spec even if the node rejects the resize. So a container's request is read from its
-    status. The container's spec is used only if the status lists no resources and the pod's spec has never changed.
+    An in-place resize changes the spec even if the node rejects the resize. The spec can therefore show a request that
+    was never granted, so a container's request is read from its status. The container's spec is used only if the status
+    lists no resources and the pod's spec has never changed.
     """
     spec, status = obj["spec"], obj.get("status") or {}
     statuses = {each["name"]: each for key in STATUS_KEYS for each in status.get(key) or ()}

@@ -33,7 +33,7 @@ class PodCgroups(NamedTuple):
 
 
 class CgroupIds:
-    """Finds the IDs of cgroups below `root`, and walks through all cgroups only if there are new containers.
+    """Finds the IDs of the cgroups below `root`. It scans the whole hierarchy only if there are new containers.
 
     The kernel never reuses a cgroup ID, so the IDs can be cached.
     """
@@ -58,9 +58,9 @@ class CgroupIds:
     def unlisted(self, pod: Pod) -> set[int]:
         """Return the IDs of a pod's cgroups that belong to no container in `pod.containers`. Call `find` first.
 
-        The cgroup of the pause process is left out, because killing that process frees no memory. The pod's own cgroup
-        is left out too, unless it directly contains processes, because its map entry would also apply to the pause
-        process.
+        The cgroup of the pause process is left out, because killing that process frees no memory. A BPF map entry for
+        the pod's own cgroup would also apply to the pause process. So the pod's own cgroup is included only if it
+        directly contains processes.
         """
         found = set()
         for path in self._finder.unlisted(pod):
@@ -71,7 +71,7 @@ class CgroupIds:
         return found
 
     def of_pod(self, uid: str) -> PodCgroups:
-        """Return the cgroups of a pod, found by its UID, and all cgroups."""
+        """Return the cgroup IDs of the pod with this UID, together with the IDs of all cgroups on the node."""
         # The name of a pod's cgroup with the cgroupfs driver, and with the systemd driver.
         names = (f"/pod{uid}/", f"-pod{uid.replace('-', '_')}.slice")
         numbers = {path: number for path in walk(self._root) if (number := _id(path)) is not None}

@@ -32,7 +32,10 @@ class Diff:
     write: dict[int, int]
     """The entries to write, ordered from the highest priority to the lowest."""
     missed: frozenset[int]
-    """The keys of entries that have just stopped being desired, and are kept for now. Pass them to the next `diff`."""
+    """The cgroup IDs whose entries are no longer desired but are kept for one more round.
+
+    Pass this set to the next call of `diff`, which removes the entries if they are still not desired.
+    """
     left_out: dict[int, int]
     """The desired entries that do not fit into the map. They are the entries with the lowest priorities."""
 
@@ -46,8 +49,8 @@ def diff(
 ) -> Diff:
     """Compare the current entries of the map with the desired entries, and return the changes to make.
 
-    A list of pods may be incomplete for a moment. So an entry is removed only after it has been missing from the
-    desired entries in two consecutive calls.
+    The list of pods behind the desired entries might be incomplete for a moment. So an entry is removed only after it
+    has been missing from the desired entries in two consecutive calls.
 
     :param wanted: the desired entries, as returned by `desired_entries`
     :param missed: `Diff.missed` from the previous call

@@ -4,17 +4,18 @@ The kernel kills the process with the most points. The points of a process are t
 `oom_score_adj` thousandths of all memory. So a process at 1000 has more points than any process at 0, no matter how
 much memory the process at 0 uses.
 
-The containers with the lowest priority are called the next victims. Their values are raised together, until all
-processes of one victim are 1000 above the processes of all other pods. When that container is gone, the remaining
-victims are raised further. When all of them are gone, the containers with the next higher priority become the victims.
+The containers with the lowest priority are called the next victims. Their `oom_score_adj` values are all raised by the
+same amount, until at least one victim has all its processes 1000 above the processes of all other pods. When that
+container is gone, the remaining victims are raised further. When all victims are gone, the containers with the next
+higher priority become the victims.
 
 A native value is the `oom_score_adj` that a process would have without this package. Only the lowest native value in a
 container determines how far the container is raised. The node has granted that value, and a process cannot go below it.
-A higher value was chosen by the tenant, and may belong to a process that the OOM killer skips, such as a child between
-`vfork` and `exec`.
+A higher value cannot be trusted, because the tenant chose it. It might belong to a process that the OOM killer skips,
+such as a child between `vfork` and `exec`.
 
-The calculation does not depend on memory usage. So the order holds whichever memory limit is reached, and however much
-a container grows.
+The calculation does not depend on memory usage. So the order of kills stays the same no matter which memory limit is
+reached, or how much a container grows.
 """
 
 from __future__ import annotations
@@ -28,12 +29,13 @@ EXEMPT = -1000
 """The `oom_score_adj` of processes that the kernel never kills."""
 
 HIGHEST = 1000
-"""The `oom_score_adj` of processes that the kernel kills first, unless they use next to nothing."""
+"""The `oom_score_adj` of processes that the kernel kills first, unless they use almost no memory."""
 
 GUARANTEED = -997
 """The lowest `oom_score_adj` of a container. The pause process, the runtime and the kubelet have lower values."""
 
-# The number of distinct values below the upper bound that `process_adjustments` uses to keep processes apart.
+# When the `oom_score_adj` values of several processes would exceed the upper bound, `process_adjustments` keeps them
+# distinct by using up to this many values just below the bound.
 _STEPS = 3
 _PAGE = 4096  # The kernel counts pages, and rounds a thousandth of all memory down.
 
@@ -54,7 +56,9 @@ def kubelet_score_adj(qos_class: str, *, request: int = 0, capacity: int = 1, no
 
 
 def points(used: int, score_adj: int, total: int) -> int:
-    """Return the points that the OOM killer gives to a process. `score_adj` must not be `EXEMPT`.
+    """Return the OOM score of a process. The kernel kills the process with the highest score.
+
+    `score_adj` must not be `EXEMPT`.
 
     :param used: the process's resident memory, swap and page tables, in bytes
     :param total: the size of the exhausted memory in bytes: the machine's memory and swap, or the limit of a cgroup
@@ -70,7 +74,10 @@ class Container:
     """The display name: `namespace/pod`, followed by `/container` if the pod has several containers."""
     priority: int
     native: int
-    """The `oom_score_adj` that the node has granted, which is the lowest native value of the container's processes."""
+    """The `oom_score_adj` that the node has granted to the container.
+
+    This is the lowest value that any of the container's processes would have without this package.
+    """
     used: int = 0
     """The memory use of the container's largest process, in bytes. The kernel compares processes, not containers."""
     uid: str = ""
@@ -92,7 +99,7 @@ class Container:
 
     @property
     def priority_applies(self) -> bool:
-        """Whether the priority counts: the pod is not ignored, and the kernel may kill the container."""
+        """Whether the OOM priority counts: the pod has not opted out, and the kernel may kill the container."""
         return self.priority != IGNORED and self.native != EXEMPT
 
 
@@ -107,15 +114,18 @@ def next_victims(containers: Iterable[Container]) -> set[Container]:
 def adjustments(
     containers: Iterable[Container], *, starting: Iterable[int] = (), floor: int = GUARANTEED
 ) -> dict[Container, int]:
-    """Return the `oom_score_adj` that containers need in place of `native`, so that the kernel follows the priorities.
+    """Return the `oom_score_adj` that each container needs so that the kernel follows the priorities.
 
-    A container that is not in the result keeps its native value. This is the case if its priority does not apply, or if
-    all containers have the same priority. The differences between native values are preserved among the next victims,
-    and among the containers of each pod. So the kernel's own order decides within each of these groups.
+    A container that is not in the result keeps its original value, `Container.native`. This is the case if its priority
+    does not apply, or if all containers have the same priority.
 
-    :param starting: the priorities of pods that may start a container at any moment. Such a pod may also stay pending,
-        so it never changes the order of the running containers. But if all running containers have the same priority,
-        and a starting pod has a lower priority, the values of the running containers are lowered in advance.
+    The containers with the lowest priority are all shifted by the same amount, and so are the containers of each pod.
+    Within each of these groups, the kernel therefore kills in the same order as it would without priorities.
+
+    :param starting: the priorities of pods that might start a container at any moment. Such a pod might also stay
+        pending, so it never changes the order of the running containers. It matters only if all running containers have
+        the same priority and the starting pod has a lower priority. The values of the running containers are then
+        lowered in advance.
     :param floor: the lowest value to which a container may be lowered
     """
     ordered = [container for container in containers if container.priority_applies]
@@ -128,8 +138,9 @@ def adjustments(
             pods.setdefault(container.uid or container.name, []).append(container)
     spans = {uid: (min(each.native for each in pod), max(each.highest for each in pod)) for uid, pod in pods.items()}
 
-    # Some processes of the victims may have raised their own values. Leave room for these values between the victims'
-    # new values and 1000. All other pods must move down by the same amount, so `floor` limits the room.
+    # `victims` are the containers with the lowest priority. Some of their processes might have raised their own
+    # `oom_score_adj`. To keep those processes above the rest of their container, raise the victims only to
+    # 1000 - `room`. All other pods must then move down by `room` too, and `floor` limits how far they can move.
     granted = max((container.native for container in victims), default=0)
     desired_room = max((container.highest for container in victims), default=0) - granted
     room = max(0, min(desired_room, *(low - high - min(low, floor) for low, high in spans.values())))
@@ -143,12 +154,12 @@ def adjustments(
 
 
 def process_adjustments(natives: Iterable[int], value: int, ceiling: int = HIGHEST) -> dict[int, int]:
-    """Return {native value: new value} for the processes of a container whose planned `oom_score_adj` is `value`.
+    """Return {original `oom_score_adj`: new `oom_score_adj`} for the processes of one container.
 
-    A container may give its processes different values to tell the kernel which to kill first, as PostgreSQL does. So
-    the lowest native value becomes `value`, and the higher values keep their distance from it, up to `ceiling`. If
-    several values would reach `ceiling`, the highest few are placed one apart instead of becoming equal, so that the
-    change can be undone.
+    A container can give its processes different values to tell the kernel which to kill first, as PostgreSQL does. To
+    preserve that order, the lowest original value in `natives` becomes `value`, and the higher values are shifted by
+    the same amount, up to `ceiling`. If several values would reach `ceiling`, the highest few become `ceiling`,
+    `ceiling - 1` and so on. Keeping them distinct makes it possible to restore the original values later.
     """
     descending = sorted(set(natives), reverse=True)
     shift = value - min(descending, default=value)

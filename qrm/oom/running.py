@@ -23,17 +23,17 @@ from qrm.pods import Pod
 NATIVE = "user.qrm.oom_score_adj"
 """The extended attribute of a container's cgroup that records how to undo the agent's changes.
 
-It contains {current value: native value} as JSON. The attribute exists as long as the container, so it survives a
-restart of the agent. The keys are values, not process IDs, because a child inherits the changed value of its parent.
-`native_values` describes how a value that is not listed is handled.
+The attribute contains {current `oom_score_adj`: original `oom_score_adj`} as JSON. It exists as long as the container,
+so it survives a restart of the agent. The mapping is not keyed by process ID, because new child processes inherit the
+changed value of their parent and must be restored too. `native_values` describes how an unlisted value is handled.
 """
 
 
 def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Collection[int] = ()) -> list[Container]:
     """Return the containers of `pods` that have at least one process, not counting the processes in `dying`.
 
-    A pod's cgroup that belongs to no listed container is also treated as a container, unless it contains only
-    infrastructure processes such as pause.
+    A pod can have cgroups that belong to no container in its status. Each such cgroup is also treated as a container,
+    unless it contains only infrastructure processes such as pause.
 
     :raises QrmError: this process sees no processes of other containers
     """
@@ -41,13 +41,13 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
     cgroups = finder.find(container for pod in pods for container in pod.containers.values())
     found, hidden = [], 0
     for pod in pods:
-        # `StartWatcher.complete` adds containers with their ID as their name. Such names are not displayed.
+        # A container that `StartWatcher.complete` has added has its ID as its name. Do not display such names.
         names = {name for name, container in pod.containers.items() if name != container}
         paths = {cgroups[container]: name for name, container in pod.containers.items() if container in cgroups}
         for path in (*paths, *finder.unlisted(pod)):
             name, listed = paths.get(path), processes(path)
-            # If a container's cgroup exists but lists no processes, they may be hidden in another PID namespace. If the
-            # cgroup is gone, the container has just ended.
+            # If a container's cgroup exists but lists no processes, the processes might be in a PID namespace that we
+            # cannot see. If the cgroup is gone, the container has just ended.
             hidden += name is not None and not listed and os.path.exists(path)
             alive = [pid for pid in listed if pid not in dying]
             scores = score_adjs(alive)
@@ -77,11 +77,14 @@ def running_containers(pods: Iterable[Pod], finder: CgroupFinder, *, dying: Coll
 
 
 def native_values(stored: Mapping[int, int], scores: Mapping[int, int]) -> dict[int, int]:
-    """Return {process ID: native value}, given a container's `stored_natives` and {process ID: current value}.
+    """Return {process ID: the `oom_score_adj` that the process would have without the agent}.
 
-    If a current value is not in `stored`, it is taken as the native value, but raised to at least the value that the
-    node has granted. A process can choose a value below the granted value only because the agent has lowered the
-    container's value to protect it.
+    If a process's current value is not in `stored`, the process is assumed to have chosen that value itself, and the
+    value is returned. But the result is never below the value that the node has granted to the container, because a
+    process can go lower only after the agent has lowered the container's value to protect it.
+
+    :param stored: {current value: original value}, as `stored_natives` returns it for the container
+    :param scores: {process ID: current value}
     """
     granted = min(stored.values(), default=GUARANTEED)
     return {pid: stored.get(score, max(score, granted)) for pid, score in scores.items()}
@@ -97,7 +100,10 @@ def score_adjs(pids: Iterable[int]) -> dict[int, int]:
 
 
 def stored_natives(cgroup: str) -> dict[int, int]:
-    """Return the content of the cgroup's attribute `NATIVE`, or an empty dict if it is missing or invalid."""
+    """Return {current `oom_score_adj`: original `oom_score_adj`} from the cgroup's extended attribute `NATIVE`.
+
+    The result is empty if the attribute is missing or invalid.
+    """
     try:
         stored = json.loads(os.getxattr(cgroup, NATIVE))  # type: ignore[attr-defined,unused-ignore]  # Linux only
         natives = {int(value): int(native) for value, native in stored.items()}
@@ -118,10 +124,10 @@ def start_time(pid: int) -> float:
 
 
 def is_init(pid: int, others: Iterable[int]) -> bool:
-    """Return whether a process is the init process of a container, so that the processes in `others` end with it.
+    """Return whether `pid` is the init process of a container, whose exit also ends the processes in `others`.
 
-    The init process of a nested container does not count. It is recognised by being in a more deeply nested PID
-    namespace, or by some of `others` being outside its PID namespace.
+    The init process of a container that is nested in the container does not count. Such a process is in a more deeply
+    nested PID namespace, or some of the processes in `others` are outside its PID namespace.
     """
     inside = namespace_ids(pid)
     if len(inside) != 2 or inside[-1] != "1":
@@ -185,7 +191,8 @@ def _kilobytes(path: str, *names: str) -> int:
 class ContainerTracker:
     """A `Backend` that tracks the running containers without changing them.
 
-    The agent needs it to report kills when `ScoreAdjuster` is not used, as when the kernel follows the BPF map.
+    To report kills, the agent must know the running containers. `ScoreAdjuster` normally provides them. This class
+    provides them when `ScoreAdjuster` is not used, for example because the kernel follows the BPF map.
 
     :param root: where the hierarchy of the memory controller is mounted
     """
@@ -211,7 +218,7 @@ class ContainerTracker:
             check_found(containers, self._finder.find(containers))
 
     def on_entered(self, cgroups: Collection[str]) -> None:
-        """Do nothing: the entry in the map covers every process of a cgroup."""
+        """Do nothing, because a cgroup's entry in the BPF map also applies to new processes in that cgroup."""
 
     def on_kills(self, pids: Iterable[int]) -> None:
         """Stop tracking the containers that end because these processes were killed."""

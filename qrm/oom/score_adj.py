@@ -33,40 +33,46 @@ logger = logging.getLogger(__name__)
 _PASSES = 5
 
 _DYING_SECONDS = 2.0
-"""How long a process is treated as dying because its container seems to be ending, if it has not received SIGKILL."""
+"""How long a process that has not received SIGKILL is assumed to be exiting, after its container seemed to end."""
 
 _AT_ONCE = 32
-"""How many processes per container are read or changed after a kill or an `exec`. `sync` handles the rest."""
+"""How many processes per container are read or changed right after a kill or an `exec`. The rest wait for `sync`."""
 
 
 class ScoreAdjuster:
     """A `Backend` that makes the kernel kill the pods with the lowest priority first.
 
-    Call `sync` every few seconds, because new processes may start with other values. After a kill, call `on_kills`
-    immediately, and then `sync`. When the last container with the lowest priority is gone, these calls raise the values
-    of the containers with the next priority. Processes get their native values back when their pod is removed, and when
-    `close` is called.
+    Call `sync` every few seconds, because new processes might start with a different `oom_score_adj`. After a kill,
+    call `on_kills` immediately, and then `sync`. When the last container with the lowest priority is gone, these calls
+    raise the `oom_score_adj` of the containers with the next higher priority. Processes get their original values back
+    when their pod is removed, and when `close` is called.
 
     The adjuster must run in the host's PID namespace, and needs write access to the host's cgroups. It also needs
-    CAP_SYS_RESOURCE if the container runtime has that capability, as on every real node. Without the capability, it can
-    raise the values of the containers that should be killed first, but cannot lower the values of the other containers
-    to protect them (see `rejected`).
+    CAP_SYS_RESOURCE if the container runtime has that capability, as on every real node. Without the capability, the
+    adjuster can still raise the `oom_score_adj` of the containers that should be killed first. But it cannot lower the
+    values of the other containers to protect them (see `rejected`).
 
     :param root: where the hierarchy of the memory controller is mounted (`qrm.cgroups.hierarchies`)
     """
 
     def __init__(self, root: str) -> None:
         self.containers: tuple[Container, ...] = ()
-        """The running containers. `judge` needs the value that this attribute had before `on_kills` was called."""
+        """The running containers.
+
+        `on_kills` removes the containers that have ended. To pass the containers to `qrm.oom.verdict.judge`, read this
+        attribute before calling `on_kills`.
+        """
         self.rejected: set[str] = set()
-        """The names of the containers whose value could not be lowered, because CAP_SYS_RESOURCE is missing."""
+        """The names of the containers whose `oom_score_adj` could not be lowered for lack of CAP_SYS_RESOURCE."""
         self._finder = CgroupFinder(root)
         self._lock = threading.Lock()  # `on_kills` may be called while another method runs
         self._changes = 0  # incremented when containers are dropped, so that `sync` can detect that its data is stale
         self._values: dict[Container, int] = {}
         self._victims: set[Container] = set()
-        self._pinned: set[Container] = set()  # victims for which every process's value has been written at least once
-        self._floor = GUARANTEED  # the lowest value to plan; becomes 0 once the kernel has rejected a value
+        # The lowest-priority containers in which the `oom_score_adj` of every process has been written at least once.
+        self._pinned: set[Container] = set()
+        # The lowest `oom_score_adj` to assign. It becomes 0 once the kernel has rejected an attempt to lower a value.
+        self._floor = GUARANTEED
         self._starting: dict[str, int] = {}  # the priorities of pods that may start a container, by UID
         # Killed processes that their cgroup may still list, as {process ID: `uptime` at the time of the kill}.
         self._dying: dict[int, float] = {}
@@ -74,7 +80,7 @@ class ScoreAdjuster:
     def sync(self, pods: Collection[Pod]) -> None:
         """Apply the priorities of `pods`, which are all pods on this node. An empty collection changes nothing.
 
-        :raises QrmError: this process does not see the containers, or may not change their processes or cgroups
+        :raises QrmError: this process cannot see the containers, or lacks permission to change them
         """
         if not pods:
             return
@@ -90,7 +96,7 @@ class ScoreAdjuster:
             self._adopt(pods, self._read(pods))
 
     def on_kills(self, pids: Iterable[int]) -> None:
-        """Raise the values of the next victims if the kernel has killed the last process of a container.
+        """React to OOM kills. If a container has ended, raise the `oom_score_adj` of the containers to be killed next.
 
         This method reads and changes at most 32 processes per container, however many processes a tenant has started.
 
@@ -101,14 +107,16 @@ class ScoreAdjuster:
         with self._lock:
             self._remember_dying(killed)
             hit = [container for container in self.containers if not container.processes.keys().isdisjoint(killed)]
-            # If no known container has a killed process, the process started after the last sync. Check the victims.
+            # If no known container lists a killed process, the process started after the last sync. In that case, check
+            # whether one of the lowest-priority containers has ended.
             ended = {container for container in hit or self._victims if self._ends_with(container, killed)}
             if not ended:
                 return
             self._changes += 1
             self.containers = tuple(container for container in self.containers if container not in ended)
             before = self._values
-            # If there are victims, change only their values. There is no time to lower the values of the other pods.
+            # If there are lower-priority containers to kill next, only raise their `oom_score_adj`. The next kill can
+            # come at any moment, so there is no time to lower the values of the other pods.
             self._plan(0 if next_victims(self.containers) else self._floor)
             if self._victims:
                 self._values |= {each: before[each] for each in self._values.keys() - self._victims if each in before}
@@ -135,7 +143,7 @@ class ScoreAdjuster:
                         _set_score_adj(pid, values[-1])
 
     def remove(self, uid: str) -> None:
-        """Restore the native values in the containers of the pod with this UID. An unknown UID is not an error."""
+        """Restore the original `oom_score_adj` in the containers of a pod. An unknown UID is not an error."""
         with self._lock:
             leaving = [container for container in self.containers if container.uid == uid]
             if leaving:
@@ -144,7 +152,7 @@ class ScoreAdjuster:
                 self._plan_and_apply(leaving)
 
     def close(self) -> None:
-        """Restore the native values in all containers."""
+        """Restore the original `oom_score_adj` in all containers."""
         with self._lock:
             containers, self.containers = self.containers, ()
             self._plan_and_apply(containers)
@@ -166,8 +174,8 @@ class ScoreAdjuster:
         self._starting = {pod.uid: pod.priority for pod in pods if pod.starting}
         present = {container.cgroup for container in self.containers}
         left = [container for container in before if container.cgroup not in present]
-        # New containers are left out of `just_read`, so that their values are read again. The runtime may have set a
-        # value since the first read, for example the value of the pause process.
+        # `just_read` lists the containers whose `oom_score_adj` values need not be read again. New containers are left
+        # out, because the runtime might have set a value since `found` was read, for example for the pause process.
         self._plan_and_apply(left, just_read=set(found).intersection(before))
         if self.rejected and not rejected:
             logger.warning(
@@ -183,13 +191,13 @@ class ScoreAdjuster:
         self._pinned &= self._victims
 
     def _plan_and_apply(self, left: Iterable[Container], *, just_read: Collection[Container] = ()) -> None:
-        """Plan and write the values of all containers, and restore the native values of the containers in `left`."""
+        """Compute and write the `oom_score_adj` of all containers. Restore the original values in `left`."""
         self._plan(self._floor)
         try:
             self._apply([*self.containers, *left], just_read=just_read)
         finally:
-            # The kernel did not let us lower some values, but the victims' values were planned on the assumption that
-            # it would. Plan again without lowering any value below 0.
+            # The new `oom_score_adj` of the lowest-priority containers assumes that the other containers are lowered.
+            # If the kernel did not let us lower some of them, compute all values again without lowering any below 0.
             if self.rejected and self._floor < 0:
                 self._floor, self.rejected = 0, set()
                 self._plan_and_apply(())
@@ -212,7 +220,7 @@ class ScoreAdjuster:
     def _apply(
         self, containers: Iterable[Container], *, just_read: Collection[Container] = (), urgent: bool = False
     ) -> None:
-        """Write the values that differ from the plan, starting with the next victims.
+        """Write the planned `oom_score_adj` wherever it differs, starting with the containers to be killed next.
 
         If writing fails for one container, the other containers are still updated, and the first error is then raised.
 
@@ -242,7 +250,7 @@ class ScoreAdjuster:
             raise problems[0]
 
     def _write(self, container: Container, scores: Mapping[int, int], *, partly: bool) -> None:
-        """Write a container's planned value, or restore its native values if no value is planned for it.
+        """Write a container's planned `oom_score_adj`, or restore its original values if no value is planned for it.
 
         :param scores: the container's processes, as {process ID: current value}
         :param partly: whether `scores` contains only some of the container's processes
@@ -253,8 +261,9 @@ class ScoreAdjuster:
             ceiling = 0 if self._floor < 0 and not victim else HIGHEST
             chosen = (native for pid, native in natives.items() if native > container.native and pid not in self._dying)
             values = process_adjustments({container.native, *chosen}, value, ceiling)
-            # A process can lower its value again, down to the value that a privileged process last wrote. So if a
-            # victim has raised itself to the planned value, write that value once anyway to keep it from going back.
+            # A process can lower its own `oom_score_adj`, but only to the value that a privileged process last wrote.
+            # A process in a lowest-priority container might already have raised itself to the planned value. Write the
+            # value once anyway, so that the process cannot lower it again.
             pin = victim and container not in self._pinned
             if _rewrite(path, values, natives, scores, pin=pin, partly=partly):
                 if victim and not partly:
@@ -263,8 +272,8 @@ class ScoreAdjuster:
                     self.rejected.add(container.name)
                 return
             self.rejected.add(container.name)
-            # The kernel rejected the planned value. Restore the native values, so that values that were written for an
-            # earlier priority do not remain.
+            # The kernel rejected the planned `oom_score_adj`. Restore the original values, so that the container does
+            # not keep values that were written for an earlier priority.
             scores = score_adjs(scores if partly else processes(path))
         if not _rewrite(path, {}, natives, scores, pin=False, partly=partly):
             self.rejected.add(container.name)
@@ -281,16 +290,18 @@ def _rewrite(
 ) -> bool:
     """Set the `oom_score_adj` of a cgroup's processes, and return False if the kernel rejects a value.
 
-    Processes that start while this function runs are changed too.
+    Processes that start while this function runs are changed too. A native value is the `oom_score_adj` that a process
+    would have without the agent.
 
     :param values: {native value: new value}; a process whose native value is not listed is set to its native value
     :param natives: {process ID: native value} for the processes whose native value is known
     :param scores: {process ID: current value}
-    :param pin: also write to processes that already have their new value
+    :param pin: write the value even to processes that already have it, so that they cannot lower it again
     :param partly: change only the processes in `scores`
     """
     stored = stored_natives(cgroup)
-    # If two native values get the same new value, the lower native value is the one that is restored.
+    # `undo` maps each new `oom_score_adj` back to the original value. If two original values get the same new value,
+    # the lower original value is restored.
     undo = {value: native for native, value in sorted(values.items(), reverse=True)}
     if all(value == native for native, value in values.items()):
         undo = {}
@@ -301,10 +312,10 @@ def _rewrite(
             native = natives.get(pid, both.get(score, score))
             if (value := values.get(native, native)) != score or pin:
                 wrong.append((value, pid))
-        # Store the undo information before changing any value, in case the agent is killed halfway through.
+        # Save the original values on the cgroup before changing any process, in case the agent is killed halfway.
         if stored != both and (wrong or partly):
             _store_natives(cgroup, stored := both)
-        # Write the lowest value first. If the kernel rejects any value, it rejects the lowest.
+        # The kernel rejects only values that are too low. Start with the lowest value, so that a rejection comes first.
         if not all(_set_score_adj(pid, value) for value, pid in sorted(wrong)):
             return False
         if partly:

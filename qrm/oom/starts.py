@@ -6,8 +6,9 @@ starts the container's program.
 
 `kubectl exec` and probes add a process to a running container. On cgroup v2, runc 1.4 and newer do this with
 CLONE_INTO_CGROUP, which causes no inotify event, so the process gets its priority only at the next sync. In all other
-cases the runtime writes to `cgroup.procs`, which inotify reports. The runtime may set the `oom_score_adj` of the new
-process a moment after that write, so `entered` reports the container several times.
+cases the runtime writes to `cgroup.procs`, which inotify reports. The runtime might set the `oom_score_adj` of the new
+process a moment after that write, and so overwrite the agent's value. `entered` therefore reports the container several
+times.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ _START_TIMEOUT_SECONDS = 30.0
 """How long a new cgroup is polled. A container that starts later is detected through the status of its pod."""
 
 _REPEATS = (0.0, 0.01, 0.02, 0.04, 0.08, 0.16, 0.32, 0.64, 1.28)
-"""The delays, in seconds, after which `entered` reports a container that a process has joined."""
+"""After a process has joined a container, `entered` reports the container after each of these delays, in seconds."""
 
 _IN_MODIFY, _IN_CREATE, _IN_DELETE = 0x2, 0x100, 0x200
 _EVENT = struct.Struct("iIII")  # watch, mask, cookie, and the length of the name that follows
@@ -83,7 +84,7 @@ class StartWatcher:
                 del self._starting[container]
             if score is not None and score >= GUARANTEED:  # a lower value identifies the pause container
                 started[container] = pod_uid(os.path.dirname(path))
-                self._watch_members(path)  # the runtime may have created a nested cgroup since the scan
+                self._watch_members(path)  # the runtime might have created a nested cgroup since the last `_scan`
         before, self._started = self._started, started
         return started != before
 
@@ -122,7 +123,8 @@ class StartWatcher:
             offset += _EVENT.size + length
             if mask == _IN_MODIFY and watch in self._members:
                 path = self._members[watch]
-                # If reports are already scheduled, delay the new series, so that frequent events cannot speed them up.
+                # Schedule a new series of times at which `entered` reports the container. If a series is already
+                # running, delay the new series, so that a flood of events cannot make the reports more frequent.
                 first = now + _POLL_SECONDS if path in self._due else now
                 self._due[path] = sorted([*self._due.get(path, ())[:1], *(first + delay for delay in _REPEATS)])
             else:
@@ -138,7 +140,8 @@ class StartWatcher:
     def _scan(self) -> None:
         """Find the cgroups of all containers, and watch their parent cgroups.
 
-        An inotify event only triggers this full scan, so it does no harm if some events are lost.
+        An inotify event only triggers this scan, and the scan reads all cgroups again. So it does no harm if some
+        events are lost.
         """
         watches, found, stack = set(), dict[str, str](), [self._root]
         while stack:
@@ -166,10 +169,11 @@ class StartWatcher:
 
 
 def _initial_score_adj(cgroup: str) -> int | None:
-    """Return the `oom_score_adj` of a new container, or None if the runtime may not have set it yet.
+    """Return the `oom_score_adj` of a new container, or None if the runtime might not have set it yet.
 
-    The runtime's helper process joins the cgroup with the runtime's own `oom_score_adj`. The helper sets the
-    container's value before it creates a process in the container's PID namespace, so only such a process is read.
+    The runtime's helper process joins the cgroup with the runtime's own `oom_score_adj`. The helper then sets the
+    container's value, and only afterwards creates a process in the container's PID namespace. The value is therefore
+    read only from a process in that namespace.
     """
     inside = next((pid for pid in processes(cgroup) if len(namespace_ids(pid)) > 1), None)
     return None if inside is None else score_adjs([inside]).get(inside, EXEMPT)

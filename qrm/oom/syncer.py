@@ -44,14 +44,14 @@ class Cgroups(Protocol):
         """Return {container ID: cgroup ID}, given all containers on this node. Omit containers without a cgroup."""
 
     def unlisted(self, pod: Pod) -> Collection[int]:
-        """Return the IDs of a pod's cgroups that belong to no listed container, such as a gVisor or Kata sandbox."""
+        """Return the IDs of a pod's cgroups that belong to no container in its status, such as a gVisor sandbox."""
 
     def of_pod(self, uid: str) -> PodCgroups:
         """Return the IDs of a pod's cgroups, and the IDs of all cgroups."""
 
 
 class Syncer:
-    """Gives every container an entry {cgroup ID: priority}, and removes the entries of containers that are gone.
+    """Keeps a BPF map entry {cgroup ID: priority} for every container, and removes the entries of ended containers.
 
     This class implements `qrm.agent.Backend`. It writes only the entries that have changed. The entries remain in the
     map after the syncer is closed.
@@ -68,7 +68,7 @@ class Syncer:
     def sync(self, pods: Collection[Pod]) -> None:
         """See `Backend.sync`.
 
-        :raises BpfError: there is no map, or the map is full, so that the least important pods got no entry
+        :raises BpfError: there is no map, or the map is too small to hold entries for the least important pods
         :raises QrmError: no container has a cgroup, which means that this process does not see the node's cgroups
         """
         if pods:

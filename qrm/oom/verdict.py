@@ -28,10 +28,11 @@ class KillVerdict:
 
 
 def judge(kill: Kill, containers: Iterable[Container]) -> KillVerdict:
-    """Judge a kill, given the containers that were running when it happened.
+    """Return which container a kill hit, and whether a less important container should have been killed instead.
 
-    Only containers below the cgroup whose limit was reached could have been killed instead of the victim. If
-    `kill.limit` is unknown, `KillVerdict.spared` is therefore None.
+    `containers` are the containers that were running at the time of the kill. The kernel chooses only among the
+    containers below the cgroup whose memory limit was reached. If that cgroup (`kill.limit`) is unknown, the other
+    candidates are unknown too, and `KillVerdict.spared` is None.
     """
     containers = list(containers)
     victim = _victim(kill, containers)

@@ -1,9 +1,10 @@
 """`NodeMemory`: records which containers use which part of the node's memory, and decides on new allocations.
 
 A `NodeMemory` is immutable: `allocate` and `remove` return a new instance. The plugin passes the resource manager's
-requests to it, and saves its allocations in the state file.
+requests to the current `NodeMemory`, and saves the resulting allocations in the state file.
 
-A container is called bound if its memory is reserved on specific NUMA nodes (`Placement.BOUND`).
+A container is called bound if its memory is reserved on specific NUMA nodes (`Placement.BOUND`). A bound container is
+called exclusive if it has these NUMA nodes to itself.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ class Hint:
 class Request:
     """A container's request for `size` bytes.
 
-    The sidecars of a bound pod use the NUMA nodes of its main container, and their size is 0.
+    If a pod is bound to specific NUMA nodes, its sidecars use the NUMA nodes of the main container, and have size 0.
     """
 
     uid: str
@@ -53,7 +54,7 @@ class Request:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Allocation:
-    """The memory that was allocated to a container. `nodes` is empty unless the container is bound."""
+    """The memory allocated to a container. `nodes` is empty unless the memory is reserved on specific NUMA nodes."""
 
     namespace: str
     pod: str
@@ -90,16 +91,16 @@ class NodeMemory:
         return tuple(id for id in every if id not in avoid) or every
 
     def sizes(self, allocation: Allocation) -> dict[int, int]:
-        """Return the bytes that a bound container has on each of its NUMA nodes.
+        """Return the bytes that are reserved for a container on each NUMA node to which it is bound.
 
-        An exclusive container has all the allocatable memory of its NUMA nodes.
+        A container that uses its NUMA nodes exclusively has all their allocatable memory.
         """
         if allocation.exclusive:
             return {node.id: node.allocatable for node in self.numa if node.id in allocation.nodes}
         return dict.fromkeys(allocation.nodes, allocation.size)
 
     def size(self, allocation: Allocation) -> int:
-        """Return the bytes allocated to a container. An exclusive container may have more than it requested."""
+        """Return the bytes allocated to a container. With exclusive NUMA nodes, this can exceed its request."""
         return sum(self.sizes(allocation).values()) if allocation.exclusive else allocation.size
 
     # -- changes -----------------------------------------------------------------------------------------------------
@@ -132,12 +133,13 @@ class NodeMemory:
     def allocate(self, request: Request, hint: Collection[int] = ()) -> NodeMemory:
         """Return a `NodeMemory` in which the container has the memory that it requests.
 
-        An existing allocation is kept as long as it is large enough. If the request for a bound sidecar arrives before
-        the request for its main container, nothing is allocated yet. The resource manager repeats the request later.
+        An existing allocation is kept as long as it is large enough. In a pod that is bound to NUMA nodes, a sidecar
+        uses the NUMA nodes of the main container. If the sidecar's request arrives first, nothing is allocated yet, and
+        the resource manager repeats the request later.
 
-        :param hint: the NUMA nodes that the resource manager chose; ignored unless the container is to be bound
-        :raises InvalidRequest: the hint is missing, names an unknown NUMA node, or names several NUMA nodes for a
-            container that is not exclusive
+        :param hint: the NUMA nodes that the resource manager chose; ignored unless the placement is `Placement.BOUND`
+        :raises InvalidRequest: the hint is missing or names an unknown NUMA node. The error is also raised if the hint
+            names several NUMA nodes although the container does not ask for exclusive use of them.
         :raises NotEnoughMemory: the node has no room for the container
         """
         current = self._current(request)
@@ -206,7 +208,7 @@ class NodeMemory:
         return _Usage(self, (allocation for allocation in self._allocations() if allocation is not current))
 
     def _grow(self, request: Request, current: Allocation) -> Allocation:
-        """Return a bound container's allocation, enlarged if the container now requests more memory.
+        """Return the allocation of a container that is bound to NUMA nodes, enlarged if it now requests more memory.
 
         The allocation can only grow on its current NUMA nodes, because the container's memory cannot be moved.
         """
@@ -247,7 +249,7 @@ class NodeMemory:
     def _sets(self, fewest: int, most: int) -> Iterator[tuple[int, ...]]:
         """Yield sets of `fewest` to `most` NUMA nodes, smallest first.
 
-        A set spans several sockets only if it has more NUMA nodes than any single socket.
+        A set spans several CPU sockets only if it needs more NUMA nodes than any single socket has.
         """
         sockets: dict[int, list[int]] = {}
         for node in self.numa:
@@ -278,14 +280,14 @@ class _Usage:
                 self.exclusive.update(allocation.nodes)
 
     def free(self, id: int) -> int:
-        """Return the bytes of a NUMA node that are not set aside for bound containers."""
+        """Return the bytes of a NUMA node that are not reserved for the containers bound to that node."""
         return self.numa[id].allocatable - self.bound.get(id, 0)
 
     def __str__(self) -> str:
         return "free: " + ", ".join(f"{_mib(self.free(id))} on node {id}" for id in self.numa)
 
     def check_open(self, request: Request) -> None:
-        """Raise `NotEnoughMemory` unless the container fits on the NUMA nodes without bound containers."""
+        """Raise `NotEnoughMemory` unless the container fits on the NUMA nodes to which no container is bound."""
         nodes = self.numa.keys() - self.bound.keys()
         free = sum(map(self.free, nodes)) - sum(self.open)
         if not nodes or request.size > free:

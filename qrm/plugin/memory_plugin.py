@@ -38,14 +38,15 @@ Context = grpc.ServicerContext
 class MemoryPlugin:
     """Serves `resourceplugin.v1alpha1.ResourcePlugin` for the resource `memory` in the background.
 
-    The plugin also runs without a resource manager, and is registered as soon as a manager appears. Each change is
-    saved in the state file before the manager gets its answer. All methods may be called from any thread.
+    The plugin also runs while Katalyst's resource manager is absent, and is registered as soon as the manager appears.
+    Each change of the allocations is saved in the state file before the manager gets its answer. All methods may be
+    called from any thread.
 
     :param directory: the manager's directory for the sockets of plugins
     :param state: the path of the state file; only one process may use it
     :param topology: the node's NUMA nodes; by default they are read from /sys
     :param handlers: functions to call with the manager's requests
-    :param ceilings: the priority ceilings, which decide in which namespaces pods may use the level `system_cores`
+    :param ceilings: the highest priority in each namespace, which decides where pods may use the level `system_cores`
     :param is_running: a function that returns whether the pod with a given UID still has cgroups. It keeps `sync` from
         freeing the memory of a running pod when the list of pods is outdated.
     """
@@ -61,13 +62,14 @@ class MemoryPlugin:
         is_running: Callable[[str], bool] = lambda uid: False,
     ) -> None:
         self.handlers = HandlerRegistry() if handlers is None else handlers
-        self._lock = threading.Lock()  # held while the memory is changed; reading needs no lock
+        self._lock = threading.Lock()  # held while `_memory` is replaced; reading `_memory` needs no lock
         self._memory = NodeMemory(read_topology() if topology is None else topology)
         self._ceilings = ceilings
         self._is_running = is_running
         self._file = StateFile(state)
         self._damage = ""
-        self._missing: dict[str, float] = {}  # {UID: missing since} for pods that have memory but are not listed
+        # The pods that have an allocation but were not passed to `sync`, as {UID: the time since which it is missing}.
+        self._missing: dict[str, float] = {}
         service = service_handler(pb.DESCRIPTOR.services_by_name["ResourcePlugin"], self, before=self._run_handlers)
         self._server = PluginServer(directory / SOCKET, RESOURCE, [service], _OPTIONS)
 
@@ -102,14 +104,14 @@ class MemoryPlugin:
     def sync(self, pods: Collection[Pod]) -> None:
         """Free the memory of pods that were deleted without the resource manager's knowledge.
 
-        Call this method regularly with all pods on the node. A pod's memory is freed only after the pod has been
-        missing for five minutes, because the resource manager learns about new pods before they appear in `pods`. An
+        Call this method regularly with all pods on the node. A new pod can have an allocation before it appears in
+        `pods`. A pod's memory is therefore freed only after the pod has been missing from `pods` for five minutes. An
         empty collection changes nothing.
 
         :param pods: all pods on the node, not only those that changed
         :raises OSError: the state file cannot be written
         """
-        # The kubelet identifies a static pod by the value of this annotation on the mirror pod, not by the mirror
+        # The kubelet identifies a static pod by the value of its mirror pod's annotation MIRROR_KEY, not by the mirror
         # pod's UID.
         there = {pod.uid for pod in pods} | {pod.annotations.get(MIRROR_KEY) for pod in pods}
         now = time.monotonic()
@@ -118,7 +120,8 @@ class MemoryPlugin:
             self._missing = {uid: self._missing.get(uid, now) for uid in missing}
             gone = [uid for uid, since in self._missing.items() if now - since >= MISSING_FOR]
         running = set(filter(self._is_running, gone))
-        self._missing |= dict.fromkeys(running, now)  # `is_running` is slow, so restart the wait for these pods
+        # `is_running` is slow, so do not call it again for the running pods until MISSING_FOR has passed once more.
+        self._missing |= dict.fromkeys(running, now)
         gone = [uid for uid in gone if uid not in running]
         if gone:
             self._change(lambda memory: reduce(NodeMemory.remove, gone, memory))
@@ -129,7 +132,7 @@ class MemoryPlugin:
     def allocate(self, request: pb.ResourceRequest, context: Context) -> pb.ResourceAllocationResponse:
         """Allocate memory to a container. Repeating the call returns the same allocation.
 
-        :param request: the container, the bytes that it requests, and the chosen hint
+        :param request: the container, the bytes that it requests, and the NUMA nodes that the resource manager chose
         :param context: the context of the gRPC call
         """
         response = answer(request, pb.ResourceAllocationResponse())
@@ -157,7 +160,8 @@ class MemoryPlugin:
     def _change(self, change: Callable[[NodeMemory], NodeMemory]) -> NodeMemory:
         """Apply a change to the allocations, and return the new state.
 
-        The new state is saved before it takes effect. If saving fails, nothing changes, and the manager retries.
+        The new state is saved before it takes effect. If saving fails, nothing changes, and the resource manager
+        repeats its request.
         """
         with self._lock:
             memory = change(self._memory)
@@ -172,7 +176,7 @@ class MemoryPlugin:
     # -- calls that only read ----------------------------------------------------------------------------------------
 
     def get_resource_plugin_options(self, request: pb.Empty, context: Context) -> pb.ResourcePluginOptions:
-        """Return options that ask the manager to request topology hints and to poll `GetResourcesAllocation`.
+        """Return options that ask the resource manager to request topology hints and poll `GetResourcesAllocation`.
 
         :param request: not used
         :param context: the context of the gRPC call
@@ -200,7 +204,7 @@ class MemoryPlugin:
     ) -> pb.GetResourcesAllocationResponse:
         """Return the current allocation of every container.
 
-        The manager uses the result to apply changed allocations, and to detect containers that have no allocation.
+        The resource manager uses the result to apply changed allocations, and to find containers without an allocation.
 
         :param request: not used
         :param context: the context of the gRPC call
@@ -251,7 +255,7 @@ class MemoryPlugin:
     def pre_start_container(
         self, request: pb.PreStartContainerRequest, context: Context
     ) -> pb.PreStartContainerResponse:
-        """Do nothing: the plugin does not ask for this call.
+        """Do nothing. The plugin's options do not ask the resource manager to make this call.
 
         :param request: not used
         :param context: the context of the gRPC call

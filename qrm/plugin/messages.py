@@ -1,4 +1,4 @@
-"""Translate between the messages of the protocol and `NodeMemory`."""
+"""Translate between the gRPC messages of Katalyst's plugin protocol and `NodeMemory`."""
 
 from __future__ import annotations
 
@@ -86,8 +86,8 @@ def answer(request: pb.ResourceRequest, response: Response) -> Response:
 def allocation_info(memory: NodeMemory, allocation: Allocation) -> pb.ResourceAllocation:
     """Convert a container's allocation to the message that the resource manager applies.
 
-    The message includes a hint only if the container was given NUMA nodes of its own. Sidecars get no hint, because
-    they use the NUMA nodes of their main container.
+    The message includes a topology hint only if memory is reserved for the container on specific NUMA nodes. Sidecars
+    get no hint, because they use the NUMA nodes of their main container.
     """
     size = memory.size(allocation)
     info = pb.ResourceAllocationInfo(
@@ -102,7 +102,7 @@ def allocation_info(memory: NodeMemory, allocation: Allocation) -> pb.ResourceAl
 
 
 def topology_aware(memory: NodeMemory, allocation: Allocation) -> pb.TopologyAwareResource:
-    """Return how much memory a container has, and on which NUMA nodes if it is bound to them."""
+    """Return how much memory a container has. If it is bound to NUMA nodes, include the amount on each node."""
     size, nodes = memory.size(allocation), _quantities(memory.sizes(allocation).items())
     return pb.TopologyAwareResource(
         is_scalar_resource=True,

@@ -15,16 +15,16 @@ class Placement(enum.Enum):
     """Which NUMA nodes a container may use."""
 
     BOUND = "bound"
-    """The NUMA nodes that the resource manager chose among the hints. The container's memory is reserved on them."""
+    """The NUMA nodes that the resource manager chose from the topology hints. The memory is reserved on these nodes."""
 
     OPEN = "open"
-    """All NUMA nodes without bound containers. These nodes must have enough memory for all `OPEN` containers."""
+    """All NUMA nodes without `BOUND` containers. These nodes must have enough memory for all `OPEN` containers."""
 
     NOT_EXCLUSIVE = "not exclusive"
-    """All NUMA nodes without an exclusive container. The request is not counted against their memory."""
+    """All NUMA nodes that no container uses exclusively. No memory is reserved for the container's request."""
 
     ANY = "any"
-    """All NUMA nodes. The request is not counted against their memory."""
+    """All NUMA nodes. No memory is reserved for the container's request."""
 
 
 _PLACEMENTS = {
@@ -41,8 +41,9 @@ _PLACEMENTS = {
 def placement_of(annotations: Mapping[str, str], *, ceiling: int = LAST) -> tuple[Placement, bool]:
     """Return the placement of a pod's containers, and whether they use their NUMA nodes exclusively.
 
-    The requests of `system_cores` pods are not counted against the node's memory, and these pods may use NUMA nodes to
-    which other pods are bound. So if a pod's ceiling does not allow `system_cores`, it is placed as `shared_cores`.
+    The QoS level `system_cores` is privileged: the requests of its pods are not counted against the node's memory, and
+    these pods may use NUMA nodes to which other pods are bound. If `ceiling` is below the priorities of that level, a
+    `system_cores` pod is therefore placed like a `shared_cores` pod.
 
     :param ceiling: the highest priority that the pod may have
     :raises QrmError: the annotations are invalid, or ask for something that is not supported

@@ -1,8 +1,8 @@
 """`Registration`: decides when the plugin creates its socket, and when it asks the resource manager to register it.
 
-A resource manager registers a plugin in one of two ways. Either it discovers the plugin's socket in the directory that
-it watches, or it has its own socket in that directory and waits for a request from the plugin. Both kinds of manager
-forget the plugin when they restart, and may empty the directory.
+A resource manager registers a plugin in one of two ways. Either the manager discovers the plugin's socket in a watched
+directory, or the manager has its own socket in that directory and waits for a request from the plugin. Both kinds of
+manager forget the plugin when they restart, and might delete all files in the directory.
 
 This module only makes the decisions, and `qrm.plugin.server` carries them out. All times are monotonic seconds.
 """
@@ -75,23 +75,23 @@ class Registration:
         return Step.WAIT
 
     def before_listen(self) -> None:
-        """Note that the plugin is about to create its socket, where the manager will find it."""
+        """Record that the plugin is about to create its socket in the resource manager's directory."""
         self._socket = self._manager = self.registered_at = None
         self._rejected = False
 
     def on_listen(self, socket: FileId | None) -> None:
-        """Note that the plugin serves this socket."""
+        """Record that the plugin now listens on this socket file."""
         self._socket = socket
 
     def on_confirmation(self, now: float) -> None:
-        """Note that the manager registered the plugin."""
+        """Record that the resource manager has registered the plugin."""
         self.registered_at = now
         self.last_error = ""
         self._rejected = False
         self._retries = 0
 
     def on_failure(self, now: float, error: str) -> None:
-        """Note that the plugin could not create its socket, or that the manager did not register it."""
+        """Record that the plugin could not create its socket, or that the resource manager did not register it."""
         self._on_loss(error[:_LONGEST_ERROR])
         self._rejected = True
         self._retry_at = now + exponential_delay(FIRST_DELAY, self._retries, LONGEST_DELAY)

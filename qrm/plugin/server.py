@@ -50,10 +50,12 @@ class PluginStatus:
 class PluginServer:
     """Serves `handlers` on a socket, in the background.
 
-    If the plugin's socket is removed or replaced, for example together with the manager's directory, the server creates
-    the socket again. If the directory contains the manager's `kubelet.sock`, the server requests registration through
-    that socket, and does so again when that socket is replaced or the request fails. Without a `kubelet.sock`, the
-    server retries a failed registration by recreating its own socket.
+    The socket is in the resource manager's directory. If the socket is removed or replaced, for example together with
+    that directory, the server creates the socket again.
+
+    If the directory contains the manager's `kubelet.sock`, the server requests registration through `kubelet.sock`. It
+    repeats the request when `kubelet.sock` is replaced or the request fails. Without a `kubelet.sock`, the manager
+    discovers plugins by watching the directory, so the server retries a failed registration by recreating its socket.
 
     :param socket: the path of the plugin's socket, in the manager's directory
     :param resource: the name of the resource that the plugin allocates
@@ -93,7 +95,7 @@ class PluginServer:
         self._thread.start()
 
     def stop(self) -> None:
-        """Remove the socket, which tells the manager that the plugin is gone. Safe to call more than once."""
+        """Remove the socket, which tells the resource manager that the plugin is gone. Safe to call more than once."""
         self._stopping.set()
         if self._thread is not None:
             self._thread.join()
@@ -109,7 +111,7 @@ class PluginServer:
     def notify_registration_status(
         self, request: watcher.RegistrationStatus, context: grpc.ServicerContext
     ) -> watcher.RegistrationStatusResponse:
-        """Note whether the manager registered the plugin."""
+        """Record whether the resource manager has registered the plugin."""
         self._record_result("" if request.plugin_registered else request.error or "it gave no reason")
         return watcher.RegistrationStatusResponse()
 
@@ -177,7 +179,7 @@ class PluginServer:
             self._server = None
 
     def _register(self) -> None:
-        """Ask the manager to register the plugin. The manager calls back into the plugin before it answers."""
+        """Ask the resource manager to register the plugin. The manager calls back into the plugin before it answers."""
         request = pb.RegisterRequest(
             version=VERSION, endpoint=self.socket.name, resource_name=self._resource, options=self._options
         )

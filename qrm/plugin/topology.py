@@ -1,4 +1,4 @@
-"""`NumaNode`: a part of the node's memory, and `read_topology`, which reads all of them from /sys."""
+"""`NumaNode` describes one NUMA node of this machine, and `read_topology` reads all NUMA nodes from /sys."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def read_topology(sys: Path = Path("/sys"), *, reserved: int = 0) -> tuple[NumaN
 
 
 def _socket(sys: Path, directory: Path) -> int:
-    """Return the socket of a node's first CPU."""
+    """Return the CPU socket of a NUMA node's first CPU, or -1 if the NUMA node has no CPU."""
     cpu = re.match(r"\d+", (directory / "cpulist").read_text())
     if cpu is None:
         return -1

@@ -21,7 +21,7 @@ class Decision(NamedTuple):
     problem: str = ""
     """Why the pod is rejected; "" if it is admitted."""
     field: str = ""
-    """The path of the invalid field; "" if no field is invalid, as when a valid priority exceeds the ceiling."""
+    """The path of the invalid field, or "" if there is none, as when a valid priority is too high for the namespace."""
     warnings: tuple[str, ...] = ()
 
 

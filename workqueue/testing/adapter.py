@@ -18,7 +18,7 @@ class Call(Protocol[T_co]):
     """A call to the queue that may wait, and therefore runs in another thread or task."""
 
     def finished(self, timeout: float) -> bool:
-        """Wait up to `timeout` real seconds for the call to end. Returns True if it has.
+        """Wait up to `timeout` real seconds for the call to end, and return whether it has ended.
 
         :param timeout: seconds of real time, regardless of the fake clock
         """
@@ -42,9 +42,9 @@ class QueueCapabilities:
     cancel: bool = True
     """The adapter implements `cancel`."""
     batches: bool = True
-    """`get` and `start_get` can return more than one item. If False, the limit is always 1."""
+    """`get` and `start_get` can return more than one item. If False, their `limit` argument is always 1."""
     misuse: bool = True
-    """`done` rejects an item that is not in process. If False, this is not tested."""
+    """`done` rejects an item that is not being processed. If False, the test never calls `done` for such an item."""
     blocking: bool = True
     """The adapter implements `start_get`."""
     drain: bool = True
@@ -135,14 +135,14 @@ class QueueAdapter(ABC):
         raise _lacks(self, "priority")
 
     def cancel(self, item: int) -> bool:
-        """Remove `item` from the queue, whether it is waiting, ready or pending. Returns True if it was queued.
+        """Remove `item` if it is ready, delayed, or queued to run again after `done`. Return True if it was removed.
 
         :param item: a small integer that the test chose
         """
         raise _lacks(self, "cancel")
 
     def advance(self, seconds: float) -> None:
-        """Advance the queue's clock. Required for delays, rate limits and ageing.
+        """Advance the queue's clock. Required for delays, rate limits and `max_priority_age`.
 
         :param seconds: how far to move the clock forward
         """
@@ -152,7 +152,7 @@ class QueueAdapter(ABC):
         """Start a blocking `get` in the background, and return as soon as that call is waiting or has finished.
 
         The result of the call is the same as for `get`, or an empty list if `timeout` seconds pass on the queue's
-        clock. With a limit above 1, the call waits only for the first item, and never for more items to fill the batch.
+        clock. If `limit` is above 1, the call waits only for the first item, never for more items to fill the batch.
 
         :param limit: the largest number of items to return, at least 1
         :param timeout: seconds to wait for an item; None waits without limit
@@ -180,7 +180,10 @@ class QueueAdapter(ABC):
         return {}
 
     def close(self) -> None:  # noqa: B027 - most adapters have nothing to free
-        """Free the adapter's resources after an example. All background calls have ended, unless the example failed."""
+        """Free the adapter's resources at the end of a Hypothesis example.
+
+        Unless the example failed, all background calls have ended by then.
+        """
 
 
 _NEEDED_BY = {

@@ -63,8 +63,8 @@ class FakeClock(Clock):
     def advance(self, seconds: float) -> None:
         """Advance the clock and wake the threads and tasks whose timeout has passed.
 
-        This method returns as soon as the waiters have been notified, so they may not have run yet. The caller must not
-        hold the lock of a condition on which another thread waits.
+        This method returns as soon as the waiters have been notified, so they might not have run yet. The caller must
+        not hold the lock of a condition on which another thread waits.
 
         :param seconds: how far to move the clock forward
         :raises ValueError: `seconds` is negative or not finite
@@ -73,8 +73,9 @@ class FakeClock(Clock):
         with self._changed:
             self._now += seconds
             due = [sleeper for sleeper in self._sleepers if sleeper.is_due(self._now)]
-        # Wake the sleepers without holding our lock. Waiting threads read the clock while they hold their condition, so
-        # acquiring the two locks in the opposite order could deadlock.
+        # Wake the waiting threads without holding the clock's lock, because waking a thread acquires its condition. The
+        # threads take the locks in the opposite order (they read the clock with the condition held), which could
+        # deadlock.
         for sleeper in due:
             sleeper.wake()
 
@@ -148,9 +149,10 @@ class FakeClock(Clock):
             return event.is_set()
 
     def _enter(self, timeout: float, wake: Callable[[], None]) -> _Sleeper | None:
-        """Register a sleeper, or return None if the timeout has already passed."""
+        """Register a thread or task that begins to wait, or return None if its timeout has already passed."""
         with self._changed:
-            read_at = self._last_read.__dict__.pop("value", self._now)  # each `now()` applies to only one wait
+            # The timeout counts from this thread's last `now()`. Remove that reading, so that only one wait uses it.
+            read_at = self._last_read.__dict__.pop("value", self._now)
             sleeper = _Sleeper(read_at, validate_seconds(timeout), wake)
             if sleeper.is_due(self._now):
                 return None
@@ -159,7 +161,7 @@ class FakeClock(Clock):
             return sleeper
 
     def _leave(self, sleeper: _Sleeper) -> bool:
-        """Remove the sleeper. Returns True if its timeout has passed."""
+        """Unregister a thread or task that has stopped waiting. Returns True if its timeout has passed."""
         with self._changed:
             self._sleepers.remove(sleeper)
             return sleeper.is_due(self._now)

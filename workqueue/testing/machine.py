@@ -44,7 +44,8 @@ def queue_machine(
       shutdown.
     - An item is queued at most once, even while it is being processed.
     - No item is handed out before it is due.
-    - Items are handed out by priority and then in the order in which they became ready, except when ageing applies.
+    - Items are handed out by priority and then in the order in which they became ready. As in `WorkQueue`, an item that
+      has been ready for more than `max_priority_age` seconds sometimes comes first.
     - A blocking call ends exactly when it should.
     - Each value that the adapter's `numbers()` returns is correct.
 
@@ -52,10 +53,11 @@ def queue_machine(
     define `TestMyQueue = machine.TestCase` for pytest and unittest, and set `TestMyQueue.settings`. With an in-memory
     queue, a step takes about a millisecond. A hundred examples of 50 steps find most bugs.
 
-    :param make_adapter: returns an adapter with a new, empty queue for each example, such as the adapter's class
+    :param make_adapter: a function or an adapter class that is called for each Hypothesis example, and returns an
+        adapter with a new, empty queue
     :param capabilities: the features that the queue supports; by default all features of `WorkQueue`
-    :param max_priority_age: the queue's `max_priority_age` in seconds, or None if the queue has no ageing. Choose a few
-        seconds, so that items often reach that age
+    :param max_priority_age: the queue's `max_priority_age` in seconds, or None if the queue orders strictly by
+        priority. Choose a few seconds, so that items often reach that age
     :param retry_delay: returns the delay in seconds of the queue's rate limiter for a number of earlier failures; by
         default the delay doubles from 1 s up to 1000 s
     :param call_timeout: how many real seconds to wait for a blocking call that is expected to end
@@ -110,7 +112,7 @@ class _Drain:
 
 NONE = st.none()
 PRIORITIES = NONE | st.integers(-2, 2)
-# Timeouts are never whole seconds, unlike all other times, so that no item becomes due at the moment of a timeout.
+# Delays and clock steps are whole seconds, but timeouts are not, so that no item becomes due exactly at a timeout.
 TIMEOUTS = NONE | st.sampled_from((0.5, 1.5, 2.5, 3.5, 4.5))
 
 
@@ -228,7 +230,7 @@ class _QueueMachine(RuleBasedStateMachine):
     @precondition(lambda self: self.settings_of_queue.max_priority_age is not None and self.model.ready())
     @rule(item=item_drawn, seconds=_from_machine(_seconds), count=st.integers(1, 2 * AGEING_INTERVAL))
     def flood(self, item: int, seconds: int, count: int) -> None:
-        """Add and process a high-priority item repeatedly, so that other items are handed out only through ageing."""
+        """Add and process a high-priority item repeatedly, so that other items are handed out only due to their age."""
         self.advance(seconds)
         for _ in range(count):
             self.add(item, 3)
@@ -259,7 +261,7 @@ class _QueueMachine(RuleBasedStateMachine):
         return items
 
     def check_hand_out(self, item: int, first: set[int | None]) -> None:
-        """Check that `item` may be handed out, given that the model expects one of the items in `first` next."""
+        """Check that the queue was allowed to hand out `item`. `first` has the items that the model expects next."""
         model = self.model
         if item in model.running:
             self.fail(f"{item} was handed out to two workers at once")
@@ -383,7 +385,8 @@ class _QueueMachine(RuleBasedStateMachine):
     def check_gets(self) -> None:
         """Check the waiting calls of `get`.
 
-        They must have received the ready items. A call that received no item may end only by timeout or shutdown.
+        The calls must have received the ready items. A call that received no item must not have ended, unless it timed
+        out or the queue was shut down.
         """
         if not self.gets:
             return
@@ -422,7 +425,7 @@ class _QueueMachine(RuleBasedStateMachine):
         return items
 
     def check_drains(self, *, ended: bool = False) -> None:
-        """Check that a drain ends only when all items are done, when it times out, or when `shut_down` is called.
+        """Check that `shut_down_with_drain` returns only when all items are done, on timeout, or after `shut_down`.
 
         :param ended: True if `shut_down` was just called
         """

@@ -17,22 +17,28 @@ Moment = tuple[float, int]
 
 @dataclass(slots=True)
 class Queued:
-    """A queued item. The item is waiting until it is due. After that it is ready, or pending if it is in process."""
+    """A queued item.
+
+    The item is waiting until it is due. After that it is ready, unless a worker is still processing the same item.
+    """
 
     priority: int
     due: float
     waits: bool
     ready_at: Moment
-    """When the item became ready. Ageing uses this time."""
+    """When the item became ready. This time is compared with `max_priority_age`."""
     place: Moment
     """When the item became ready or its priority was last raised. This time orders items of equal priority."""
     asked_at: float
-    """When the item was added or, for a delayed item, when it became due. The queue duration counts from this time."""
+    """When the item was added or, for a delayed item, when it became due.
+
+    The metric `workqueue_queue_duration_seconds` counts from this time.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class ActiveItem:
-    """An item in process."""
+    """An item that a worker is processing."""
 
     priority: int
     started_at: float
@@ -209,7 +215,7 @@ class QueueModel:
 
     @property
     def idle(self) -> bool:
-        """True if no item is ready or in process, so that a drain can end."""
+        """True if no item is ready or being processed, so that `shut_down_with_drain` can return."""
         return not self.ready() and not self.running
 
     def next(self) -> int | None:

@@ -1,4 +1,4 @@
-"""`pysedna install-kube`: installs a real control plane and kubectl into the cache."""
+"""`pysedna install-kube`: installs a real control plane and kubectl into the user's cache directory."""
 
 import contextlib
 import sys

@@ -139,7 +139,8 @@ def _run(program: tuple[str, ...], kubeconfig: Path) -> int:
     while not ended:
         if signal.sigwait([*STOP_SIGNALS, signal.SIGCHLD]) in (signal.SIGTERM, signal.SIGHUP):
             os.kill(process, signal.SIGTERM)
-        ended, code = os.waitpid(process, os.WNOHANG)  # do not block: the SIGCHLD may have come from a pod's process
+        # Do not block, because the program might still be running: a SIGCHLD can also come from a pod's process.
+        ended, code = os.waitpid(process, os.WNOHANG)
     status = os.waitstatus_to_exitcode(code)
     return status if status >= 0 else 128 - status
 

@@ -32,7 +32,7 @@ class ModuleLocation:
     argument: str
     """The path of a file, or the name of a module."""
     directory: Path = Path()
-    """The directory in which a module is looked up first, along with its subdirectory `src`."""
+    """The directory that is searched for a module, along with its subdirectory `src`, before the installed packages."""
 
     def __str__(self) -> str:
         return self.argument
@@ -46,8 +46,8 @@ class ModuleLocation:
     def default_name(self) -> str:
         """The default name of the manager, such as "shared-secrets" for shared_secrets.py or shared_secrets.main.
 
-        The name is also used for the Lease, which different projects must not share. So for the common file names
-        controller.py and main.py, the name of the directory is used instead.
+        The manager's name is also the name of its Lease, and different projects must not share a Lease. Many projects
+        have a controller.py or main.py, so for these files the name of the directory is used instead.
         """
         if self.file is None:
             name = re.sub(r"^src\.|\.(controller|main|__main__)$", "", self.argument)
@@ -57,11 +57,11 @@ class ModuleLocation:
         return "-".join(re.findall(r"[a-z0-9]+", name.lower())) or "controller"
 
     def locate(self) -> list[Path]:
-        """Make the code importable, and return where it is on disk.
+        """Make the controller module importable, and return where its code is on disk.
 
         The result contains the directories of the top-level package, or a single file if the code is not in a package.
 
-        :raises Failure: the top-level package is missing, or an installed module has the same name
+        :raises Failure: the top-level package is missing, or it has the same name as an installed module
         """
         if self.file is not None:
             _add_to_path(self.file.absolute().parent)  # as for `python FILE`

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 _ERROR = 2
 _SLOW_SECONDS = 1.0  # the progress bar appears after this time
-_NAMED = 5  # how many further objects with the same changes are listed by name
+_NAMED = 5  # objects with identical changes are shown once, and up to this many of the other objects are listed by name
 _COLORS = {
     "create": "green",
     "change": "yellow",
@@ -107,7 +107,7 @@ def command(**values: Any) -> None:
             previews, warnings = _preview(options, dry_run, terminal)
     except (Exception, SystemExit) as error:  # noqa: BLE001 - Python's exit code 1 would mean "there are changes"
         redact = dry_run.recording.secrets.redact
-        if isinstance(error, SystemExit):  # the module has failed to load, and its traceback has been printed
+        if isinstance(error, SystemExit):  # the controller module failed to load, and its traceback is in `output`
             click.echo(redact(output.getvalue()), err=True, nl=False)
         else:
             Failure(redact(error.message if isinstance(error, Failure) else describe_exception(error))).show()
@@ -149,10 +149,11 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
 
     restrict_process(dry_run, allow_side_effects=options.allow_side_effects, kubeconfig=options.kubeconfig)
     with connect(options.kubeconfig, options.context) as client:
-        # Send one request before the operator's code runs, so the guard learns which connections go to the cluster.
+        # `restrict_process` blocks connections outside the cluster. Send one request before the operator's code runs,
+        # so that the guard installed by that function learns which connections go to the cluster.
         client.raw("GET", "/version")
         module, name = ControllerModule(options.controller), options.name or options.controller.default_name
-        # Check that each namespace exists. A NotFoundError is more helpful than reporting a misspelled name as empty.
+        # Check that each namespace exists. Otherwise a misspelled namespace would only be reported as empty.
         for namespace in options.namespaces:
             with contextlib.suppress(ForbiddenError):  # an operator rarely has the permission to read namespaces
                 client.resource("v1", "Namespace").get(namespace)
@@ -166,7 +167,8 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
             try:
                 previews = [runner.preview(target) for target in _with_progress(targets, terminal)]
             except ControllerError as error:
-                # A function hangs. If it is async, leaving the `with` block would wait for it, so exit immediately.
+                # One of the operator's functions hangs. If that function is async, leaving the `with` block would wait
+                # for it, so exit immediately.
                 click.echo(f"error: {error}", terminal)
                 os._exit(_ERROR)
             others = runner.other_names(targets) if any(each.changes or each.error for each in previews) else []
@@ -179,9 +181,10 @@ def _preview(options: DiffOptions, dry_run: "DryRun", terminal: TextIO) -> tuple
 
 
 def _without_objects(targets: Sequence["Target"], options: DiffOptions) -> list["Preview"]:
-    """Return an error for each selected namespace, or for the cluster, if it has no objects to reconcile.
+    """Return an error for each selected namespace that has no objects to reconcile.
 
-    Otherwise a wrong context or namespace would be reported as "no changes".
+    If no namespace is selected, the whole cluster is checked instead. Without these errors, a wrong context or
+    namespace would be reported as "no changes".
     """
     from pysedna.controller.diff.report import Preview
 
@@ -256,7 +259,7 @@ def _change_lines(change: "Change") -> Iterator[str]:
 
 def _field_lines(field: "FieldChange") -> list[str]:
     old, new = _lines(field.old), _lines(field.new)
-    if old == new or not (old and new):  # old and new can be equal here, because different redacted values look alike
+    if old == new or not (old and new):  # two different secret values are equal after they have been redacted
         return [*(f"- {line}" for line in old), *(f"+ {line}" for line in new)]
     lines = [*difflib.unified_diff(old, new, n=2, lineterm="")][3:]  # without the headers
     return ["  ..." if line.startswith("@@") else f"{line[0]} {line[1:]}" for line in lines]

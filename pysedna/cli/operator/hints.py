@@ -17,13 +17,13 @@ from pysedna.controller.webhooks.webhook import Webhook
 
 _log = logging.getLogger(__name__)
 _POLL_SECONDS = 0.2
-_REQUEST_SECONDS = 1.0  # a hint must not delay the shutdown
+_REQUEST_SECONDS = 1.0  # the timeout of requests for hints; it is short so that a request cannot delay the shutdown
 
 
 def crd_line(manager: Manager, kind: GroupVersionKind) -> str:
     """Return the line of code that a module needs in order to define the CRD of a kind.
 
-    `crd` needs a class. If the manager has no class for the kind, the line loads a YAML file instead.
+    The line calls `crd` with the kind's class. If the manager has no class for the kind, the line loads a YAML file.
     """
     if kind in map(kind_of, _classes(manager)):
         return f"CRD = crd({kind.kind})"
@@ -46,9 +46,10 @@ def field_hints(manager: Manager, crds: Sequence[Json]) -> list[str]:
 class ClusterHints:
     """A runnable that logs a hint if the cluster lacks a CRD, or a field of a CRD, that the controllers need.
 
-    `crds` are the CRDs that the controller module defines. The runnable watches the state of the manager's caches, so
-    it also works if the API server is unreachable at first. It reads a CRD from the cluster only to check a class whose
-    CRD is not in `crds`, and skips that check if reading the CRD is forbidden.
+    `crds` are the CRDs that the controller module defines. The runnable detects a missing CRD from the state of the
+    manager's caches, so it also works if the API server is unreachable at first. If the CRD of a class is not in
+    `crds`, the runnable reads that CRD from the cluster to compare the fields. If reading the CRD is forbidden, the
+    comparison is skipped.
     """
 
     def __init__(self, manager: Manager, crds: Sequence[Json]) -> None:

@@ -16,8 +16,8 @@ import msgspec
 from informers import Json
 
 _IN_EVERY_KIND = ("apiVersion", "api_version", "kind", "metadata")
-# Fields that these packages define are not checked. A CRD may omit the fields of pysedna's `Status`, and the models of
-# lightkube and the Kubernetes client may be newer than the CRD.
+# Fields that a class inherits from these packages are not checked against the CRD. A CRD is allowed to omit the fields
+# of pysedna's `Status`, and the models of lightkube and the Kubernetes client might be newer than the CRD.
 _LIBRARIES = ("pysedna.controller.", "lightkube.", "kubernetes.")
 
 
@@ -62,7 +62,7 @@ def _compare_fields(cls: type, schema: Json, path: str) -> Iterator[str]:
 
 
 def _fields(cls: type) -> list[tuple[str, str, Any]]:
-    """Return the name of each field in Python and in JSON, and its type."""
+    """Return a tuple (Python name, JSON name, type) for each field of a class."""
     with suppress(NameError):  # an annotation that cannot be resolved is reported later, when an object is decoded
         if issubclass(cls, msgspec.Struct):
             return [(field.name, field.encode_name, field.type) for field in msgspec.structs.fields(cls)]

@@ -34,7 +34,7 @@ def command(name: str) -> None:
     if directory.exists():
         raise Failure(f"{name} already exists")
     with needs_extra("models", "a new project"):
-        import lightkube  # noqa: F401 - the controller imports it, and is loaded below
+        import lightkube  # noqa: F401 - `generate` below loads the new project's controller, which needs lightkube
     package = _package_name(name)
     for place, names in _FILES.items():
         target = directory / place.replace("PACKAGE", package)

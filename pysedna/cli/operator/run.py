@@ -97,7 +97,8 @@ def command(**values: Any) -> None:
 
     CONTROLLER must have a function `setup(manager)`, which adds the controllers to the manager. The CRDs of CONTROLLER
     are taken from its variables that hold a CRD or a list of only CRDs, such as `CRD = crd(BackupPlan)`. If a
-    reconciler owns CRDs as children, only the variable `CRD` and the CRDs of reconciled kinds are used.
+    reconciler creates CRDs as its children, the command uses only the CRDs of reconciled kinds and the CRDs in the
+    variable `CRD`.
 
     Processes with different values of --namespace use different Leases, so they can be active at the same time.
 
@@ -119,7 +120,7 @@ def command(**values: Any) -> None:
     locations = options.controller.locate()
     _set_up_logging(options)
     if options.reload:
-        _start_fork_server()  # start it early, so that it imports pysedna while the embedded cluster starts
+        _start_fork_server()  # start the fork server early, so that it imports pysedna while the local cluster starts
     with ExitStack() as stack:
         if options.local:
             kubeconfig = stack.enter_context(_local_cluster(options.control_plane))
@@ -158,9 +159,10 @@ def _run(options: RunOptions) -> None:
     controllers = ControllerModule(options.controller)
 
     def setup(manager: "Manager") -> None:
-        # The module's `setup` may send requests for its own kinds, so install the single-version CRDs in the variable
-        # `CRD` before calling it. The other CRDs must wait. Only after `setup` do we know which CRDs in other variables
-        # belong to the module, and whether a CRD with several versions needs the conversion webhook.
+        # The module's `setup` might send requests for the module's own kinds. So before calling `setup`, install the
+        # CRDs that are in the variable `CRD` and have a single version. The other CRDs must wait, because only `setup`
+        # reveals whether a CRD in another variable is the child of a reconciler, and whether a CRD with several
+        # versions needs the conversion webhook.
         named = crds_in(controllers.variables.get("CRD")) if options.install_crds else []
         early = [crd for crd in named if len(crd["spec"]["versions"]) == 1]
         _install(manager.client, early)
@@ -173,7 +175,7 @@ def _run(options: RunOptions) -> None:
             _install(manager.client, [crd for crd in crds if crd not in (*early, *converted)])
         if options.webhooks:
             _serve_webhooks(manager, converted, options, servers)
-        # Announce the cluster only now, so that the user's first write finds its CRD and is checked by the webhooks.
+        # Print the kubeconfig only now, so that the CRDs and webhooks are in place before the user's first write.
         if options.local:
             export = f"export KUBECONFIG={options.kubeconfig}"
             click.echo(f"to use the {options.control_plane} cluster in another terminal: {export}")
@@ -212,7 +214,9 @@ def _serve_webhooks(
 
     conversion = [CONVERSION_PATH] if manager.conversions() else []
     paths = ", ".join([*(webhook.path for webhook in manager.webhooks()), *conversion])
-    if options.local and (paths or options.reload):  # the previous version of the file may have had webhooks
+    # With --reload, the previous version of the code might have registered webhooks. Update the registration even if
+    # this version has no webhooks.
+    if options.local and (paths or options.reload):
         from pysedna.testing import local_webhooks
 
         # `keep=True` leaves the webhooks registered during a reload, so that no write is admitted unchecked.
@@ -258,7 +262,7 @@ def _install(client: "Client", crds: Sequence[dict[str, Any]]) -> None:
 
 
 def _start_fork_server() -> None:
-    """Start the fork server that `_restart_on_change` uses. It imports pysedna only once, so that restarts are fast."""
+    """Start the fork server for `_restart_on_change`. The server preloads pysedna, so that restarts are fast."""
     from multiprocessing import forkserver
 
     forkserver.set_forkserver_preload(["pysedna.cli.operator.run", "pysedna.controller"])
@@ -275,7 +279,7 @@ def _restart_on_change(options: RunOptions, locations: Sequence[Path]) -> None:
         from watchfiles import Change, DefaultFilter, watch
     from pysedna.controller.manager.signals import on_signals
 
-    logging.getLogger("watchfiles").setLevel(logging.WARNING)  # watchfiles logs a count of the changes we print below
+    logging.getLogger("watchfiles").setLevel(logging.WARNING)  # hide its "changes detected" lines; we print our own
     packages = [location.resolve() for location in locations if location.is_dir()]
     directories = packages or [locations[0].parent.resolve()]
     is_relevant = DefaultFilter()
@@ -284,8 +288,9 @@ def _restart_on_change(options: RunOptions, locations: Sequence[Path]) -> None:
         return min((os.path.relpath(path, directory) for directory in directories), key=len)
 
     def needs_restart(change: Change, path: str) -> bool:
-        # Outside a package, only Python files cause a restart, because other files in the directory may be logs.
-        # Give the filter a relative path. Otherwise it would ignore a package that is installed in .venv.
+        # If the controller is not in a package, only Python files cause a restart, because other files might be logs.
+        # The default filter ignores all paths that contain .venv. Give it a relative path, so that a package installed
+        # in .venv is still watched.
         return (bool(packages) or path.endswith(".py")) and is_relevant(change, relative(path))
 
     stop = threading.Event()

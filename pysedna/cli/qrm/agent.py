@@ -205,7 +205,9 @@ def command(
         if http:
             alive: dict[str, Check] = {"sync": node.agent.check_alive}
             health = HealthServer(http, {"healthz": alive, "readyz": {**node.checks(), **checks}}, registry)
-            with normal_priority():  # a flood of requests must not take a processor from the pods
+            # Serve HTTP without the agent's real-time priority, so that a flood of requests cannot take a processor
+            # away from the pods.
+            with normal_priority():
                 health.start()
             stack.callback(health.stop)
             click.echo(f"health checks and metrics on http://{health.address}")

@@ -84,7 +84,8 @@ def command(
     set_up_logging(log_level)
     with one_line_errors():
         pair = Certificate(certificate, key)
-        # Check the certificate. If the API server rejected it, the failure policy Ignore would admit all pods.
+        # Check that the certificate is valid for the Service. Otherwise the API server could not call the webhook, and
+        # with the failure policy Ignore it would silently admit all pods.
         if print_config:
             pair.check(f"{NAME}.{namespace}.svc")
     if print_config:
@@ -116,7 +117,7 @@ def command(
 def _limit_fragmentation() -> None:
     """Make glibc return large blocks of memory to the operating system when they are freed.
 
-    Otherwise a series of large reviews can double the peak memory use.
+    Otherwise a series of large AdmissionReview requests can double the peak memory use.
     """
     if sys.platform == "linux":
         import ctypes

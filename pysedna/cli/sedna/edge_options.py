@@ -63,7 +63,7 @@ _OPTIONS = (
 
 
 def edge_options(command: F) -> F:
-    """Add the options to a command, which passes their values to `EdgeOptions`."""
+    """Add the --edge options to a command. The command should pass their values to `EdgeOptions`."""
     for option in reversed(_OPTIONS):
         command = option(command)
     return command
@@ -100,16 +100,16 @@ class EdgeOptions:
             raise click.UsageError("--edge-client-ca needs --edge-certificate and --edge-key")
         from informers.support import needs_extra
 
-        with needs_extra("edge", "--edge"):  # report a missing extra now, before the manager waits for its cluster
+        with needs_extra("edge", "--edge"):  # report missing packages now, before the manager waits for its cluster
             import pysedna.sedna.edge.layer
         if self.edge_secret:
             with needs_extra("edge", "--edge-secret"):
                 import pysedna.sedna.edge.certificate  # noqa: F401
 
     def add_to(self, manager: Manager, namespace: str, host_paths: HostPaths) -> EdgeSink | None:
-        """Add the edge message layer to a manager, and return the sink through which controllers reach edge nodes.
+        """Add an `EdgeLayer`, which exchanges messages with the local controllers of edge nodes, to a manager.
 
-        Returns None without --edge.
+        Return the sink through which the manager's controllers send objects to edge nodes, or None without --edge.
 
         :param namespace: the namespace of the manager's Lease
         """

@@ -1,4 +1,4 @@
-"""The option `--allowed-host-path`, which `pysedna manager` enforces and `pysedna validate` checks against."""
+"""The option `--allowed-host-path`, which limits the node paths that jobs may use. For `manager` and `validate`."""
 
 from typing import TYPE_CHECKING
 
@@ -24,5 +24,5 @@ host_paths_option = click.option(
     multiple=True,
     default=["/"],
     callback=_host_paths,
-    help="Path of the nodes that jobs may use, without the system directories below it; can be repeated. '' for none.",
+    help="Directory on the nodes that jobs may use; system directories in it stay forbidden. Repeatable. '' for none.",
 )

@@ -123,7 +123,9 @@ def command(
         "storage_initializer_image": storage_initializer_image or None,
         "hub_image": hub_image or None,
     }
-    if edge_layer.edge_account:  # a worker that runs as this service account could impersonate its node
+    # Edge nodes authenticate with the service account of --edge-account. Forbid that account for workers, because a
+    # worker that ran with it could impersonate its node.
+    if edge_layer.edge_account:
         reserved_accounts += (edge_layer.edge_account,)
     job_options = JobOptions(
         workers=workers,

@@ -27,7 +27,7 @@ Setup = Callable[..., object]
 
 
 def load_controllers(names: str) -> list[Setup]:
-    """Load the setup functions of the named controllers, or of all installed ones for `all`.
+    """Load the setup functions of the controllers in `names`, which is a comma-separated list or "all".
 
     Raises UsageError for an unknown name, and Failure if a controller cannot be loaded.
     """
@@ -44,7 +44,7 @@ def load_controllers(names: str) -> list[Setup]:
 class Installed:
     """What the installed controllers declare.
 
-    :param job_kinds: the kinds that they pass to `add_job_controller`
+    :param job_kinds: the job kinds that the setup functions pass to `add_job_controller`
     :param plugin_crds: the CRDs in the module-level variables of the modules that the entry points refer to
     :param failures: the error messages of controllers that cannot be loaded, keyed by distribution name
     """

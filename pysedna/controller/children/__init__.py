@@ -6,7 +6,7 @@ Terms used in this package:
 - A *desired* child is one that was passed to `Context.apply_children`. A *stored* child exists in the cluster.
 - A *stage* is one list of children passed to `Context.apply_children`. A *wave* is a group of children that do not
   depend on each other and are written or deleted concurrently.
-- An owner has *opted out* if the option `manages` of `Manager.reconciler` no longer accepts it.
+- An owner has *opted out* if the function `manages`, an option of `Manager.reconciler`, now returns False for it.
 
 One reconcile goes through these steps, which `child_set` drives:
 
@@ -23,16 +23,16 @@ Children that an earlier operator created may be missing from our caches. `hande
 `Context.children`.
 
 Jobs, Secrets and StatefulSets add rules of their own to these steps, see `kinds`. Every write to the owner goes through
-the handle in `owner`.
+`owner.OwnerHandle`.
 
 When the owner is deleted, the garbage collector deletes the children that have an owner reference. Our finalizer
 deletes the children that cannot have an owner reference, unless the user asked to orphan them, see `propagation`.
 
 Invariants:
 
-- Every write to a child has a precondition: either the child still has the version that the write was planned for, or
-  the child does not exist. A stale cache can therefore cause a conflict, but cannot make us overwrite or delete another
-  owner's object.
+- Every write to a child has a precondition: an update or deletion requires the version that the write was planned for,
+  and a creation requires that the child does not exist. A stale cache can therefore cause a conflict, but cannot make
+  us overwrite or delete another owner's object.
 - An unchanged manifest is not applied again, unless another client has changed or removed one of our fields.
 - A paused child is not deleted, and its content is not written, see `pause`.
 - Replacing a child never deletes a PersistentVolumeClaim, a PersistentVolume, a Namespace or a CRD.

@@ -4,8 +4,8 @@ Pods are not cached, because a cluster has too many. We list the pods only after
 so a normal rollout costs no request. A pod can go from one problem to the next without any change to its workload, so
 we repeat the list at growing intervals.
 
-The messages end up in the owner's status. As in `readiness`, they leave out values such as times and restart counts,
-which would cause status writes without any progress.
+The reasons that we find (the *causes*) end up in the owner's status. As in `readiness`, the messages leave out values
+such as times and restart counts. Such values would trigger status writes although the workload has made no progress.
 """
 
 from __future__ import annotations
@@ -55,19 +55,20 @@ class Stall:
 
 
 def follow(last: Stall | None, workload: Object, state: Readiness, reported: str, attempt: Attempt) -> Stall | None:
-    """Return the `Stall` of an unready child, and schedule the next search for its cause.
+    """Return the `Stall` (the record of an unready state) of a child, and search its pods for the cause when due.
 
-    Return None if pods cannot explain why the child is not ready.
+    Also schedule the next search. Return None if pods cannot explain why the child is not ready.
 
     :param last: the `Stall` from the previous reconcile of the owner
-    :param reported: the cause that the owner's status currently reports for this child
+    :param reported: the reason for the unreadiness that the owner's status currently gives for this child
     """
     is_workload = (workload.api_version, workload.kind) in WORKLOADS
     if not is_workload or workload.deletion_timestamp or _is_healthy_job(workload):
         return None
     now, stall = attempt.clock.now(), last
     if stall is None or (stall.workload.uid, stall.workload.generation) != (workload.uid, workload.generation):
-        # After a restart, check the cause in the status at once. Otherwise we would remove it and add it again later.
+        # After an operator restart, the owner's status may already report a cause. Keep that cause and verify it at
+        # once. Otherwise we would remove the cause from the status, only to add it again after the first search.
         cause = reported if last is None else ""
         stall = Stall(workload, state, now, now if cause else now + _FIRST_SECONDS, cause)
     elif stall.state != state:
@@ -101,9 +102,9 @@ def _search(workload: Object, client: Client) -> str:
         namespace=workload.namespace, label_selector=selector, limit=_LIMIT, timeout=_REQUEST_SECONDS
     )
     if not (pods := _suspects(workload, [*listed])):
-        # A Deployment reports pods that cannot be created in its status. The other kinds only record an event.
+        # If pods cannot be created, a Deployment says so in its status. The other kinds only record an Event.
         rejection = "" if workload.kind == "Deployment" else _event_message(workload, "FailedCreate", client)
-        # Drop the beginning of the message, which has a new random name at each attempt.
+        # Drop the beginning of the message, which has a new random pod name at each attempt to create the pod.
         return rejection and f"a pod cannot be created: {re.sub(r'^.*? is (forbidden|invalid): ', '', rejection)}"
     if problem := next(filter(None, map(_problem, pods)), ""):
         return problem
@@ -126,7 +127,7 @@ def _suspects(workload: Object, pods: Sequence[Object]) -> list[Object]:
     names = str([status.get("updateRevision"), status.get("conditions")])
     newest = [revision for revision in map(_revision, own) if revision and revision in names] or [*map(_revision, own)]
     unready = [pod for pod in own if _is_unready(pod)]
-    if workload.kind != "Job":  # an evicted pod stays after it has been replaced
+    if workload.kind != "Job":  # ignore failed pods, because an evicted pod remains even after it has been replaced
         unready = [pod for pod in unready if pod["status"].get("phase") != "Failed"]
     return [pod for pod in unready if _revision(pod) == newest[-1]] or unready
 
@@ -152,7 +153,8 @@ def _problem(pod: Object) -> str:
         return failure_message(pod)
     if problem := find_problem(pod, brief=True):
         return problem[1]
-    # Between two crashes a container runs for a moment. That must not change the message.
+    # A container in a crash loop runs for a moment between two crashes. Report the crash loop during that moment too,
+    # so that the message stays the same.
     for container in container_statuses(pod["status"]):
         started = unix_time(((container.get("state") or {}).get("running") or {}).get("startedAt"), -math.inf)
         is_recent = time.time() - started < _RECOVERY_SECONDS

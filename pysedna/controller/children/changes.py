@@ -1,8 +1,9 @@
-"""Pure functions that tell the author's changes to a manifest apart from admission's changes to the child.
+"""Pure functions that distinguish changes to a manifest by its author from changes to the child by admission control.
 
 For example, an admission policy may rewrite the image of a new Job to point to a mirror. The image is immutable, so
 from then on the server rejects our unchanged manifest. Neither the child nor its managedFields show the value that we
-sent. So we store a short digest of each part of the manifest in an annotation of the child.
+sent, so they cannot tell us whether the manifest has changed. We therefore store a short digest of each *part* of the
+manifest in an annotation of the child. A part is a field or a list item at any depth, outside the metadata.
 """
 
 from __future__ import annotations
@@ -21,19 +22,22 @@ from pysedna.controller.children.desired import Desired
 
 Path = tuple[str | int, ...]  # such as ("spec", "containers", 0)
 
-# How many parts get a digest. Most kinds need few, because their immutable fields are directly below the spec. A pod
-# spec needs many, because it mixes immutable and mutable fields at any depth.
+# The maximum number of manifest parts that get a digest. Most kinds need few digests, because their immutable fields
+# are directly below the spec. A pod spec needs many, because it mixes immutable and mutable fields at any depth.
 _FEW_PARTS, _MANY_PARTS = 16, 512
 
 
 def record(desired: Desired) -> str:
-    """Return the value of the annotation `tracking.PARTS`."""
+    """Return the digests of the manifest's parts, as the value for the annotation `tracking.PARTS`."""
     limit = _MANY_PARTS if desired.owns.replace or desired.id.kind in ("Job", "Pod") else _FEW_PARTS
     return " ".join(digest for _, digest in islice(_parts(desired), limit))
 
 
 def unchanged(desired: Desired, stored: Object) -> set[Path]:
-    """Return the paths of the manifest's parts that are unchanged since the last apply. () is the whole content."""
+    """Return the paths of the manifest's parts that are unchanged since the last apply.
+
+    The empty path stands for the whole manifest without its apiVersion, kind and metadata.
+    """
     digests, paths = set(stored.annotations.get(tracking.PARTS, "").split()), set[Path]()
     for path, digest in _parts(desired):
         if digest in digests or path[:-1] in paths:
@@ -65,12 +69,12 @@ def with_admitted_values(desired: Desired, stored: Object, manager: str) -> Json
 
 
 def _parts(desired: Desired) -> Iterator[tuple[Path, str]]:
-    """Yield the path and the digest of each part of the content, breadth first."""
+    """Yield the path and the digest of each field and list item of the manifest's content, breadth first."""
     queue = deque[tuple[Path, Any]]([((), fields.content(desired.manifest))])
     while queue:
         path, value = queue.popleft()
-        # Skip the values of a Secret. Tools that hide these values still show annotations, and a digest in an
-        # annotation would let a reader verify guesses of the values.
+        # Skip the values of a Secret. The digests go into an annotation, which is shown even by tools that hide Secret
+        # values. A reader could use such a digest to verify guesses of the values.
         if not desired.confidential_field or path[:1] not in ((), (desired.confidential_field,)):
             yield path, hashlib.sha256(msgspec.json.encode([path, value], order="sorted")).hexdigest()[:8]
         steps = sorted(value) if isinstance(value, dict) else range(len(value)) if isinstance(value, list) else ()

@@ -36,7 +36,7 @@ from pysedna.controller.loop.request_pool import Task
 
 Given = Sequence[tuple[Child, Json]]  # the children of a stage, each paired with its JSON form
 
-_EDITABLE = ("labels", "annotations", "finalizers")  # the metadata that the function may edit in a child it has read
+_EDITABLE = ("labels", "annotations", "finalizers")  # the metadata that a reconcile may edit in a child it has read
 _DISCOVERY_SECONDS = 0.5  # how long to wait for the server to serve a kind whose CRD is already established
 
 
@@ -53,9 +53,10 @@ class ChildSet:
         self.is_complete = False
         """Whether the reconcile function has declared all desired children."""
         self._engine, self._attempt = owner.engine, owner.attempt
-        self._read: dict[tuple[str, str], Object] = {}  # the children returned to the function, by uid and version
+        # The children that we have returned to the reconcile function, by uid and resourceVersion.
+        self._read: dict[tuple[str, str], Object] = {}
         self._definitions: dict[tuple[str, str], Desired] = {}  # the desired CRDs, by the group and kind they define
-        self._rules: dict[tuple[str, str], KindRules] = {}  # the rules for the desired children, by group and kind
+        self._rules: dict[tuple[str, str], KindRules] = {}  # the `KindRules` of the desired children, by group and kind
         self._unserved: list[ChildId] = []  # the children whose kind the server is about to serve
         self._listed: dict[tuple[str, str], set[str]] = {}  # the uids that `current` has returned, by group and kind
         self._failed_writes: list[FailedWrite] = []
@@ -90,7 +91,7 @@ class ChildSet:
     def apply(self, stages: Sequence[Iterable[Child]], *, prune: bool) -> Children:
         """See `Context.apply_children`. A write that fails does not raise, but is listed in the result."""
         # If this call raises halfway and the reconcile function catches the error, we know only some of the desired
-        # children, and must not prune. So assume failure until all children of this call have been handled.
+        # children, and must not prune. So mark the call as failed now, and undo that once it has handled all children.
         failed_before, self._has_failed = self._has_failed, True
         if self._has_final_call:
             raise ValueError(
@@ -110,7 +111,10 @@ class ChildSet:
         return Children(outcomes, [*self._failed_writes, *self._failed_deletions()], dry_run=self._attempt.dry_run)
 
     def needs_another_reconcile(self) -> bool:
-        """See `ChildWriter.needs_another_reconcile`. Call it after the reconcile."""
+        """Return whether another reconcile must be queued, see `ChildWriter.needs_another_reconcile`.
+
+        Call this method when the current reconcile has ended.
+        """
         return self._writer.needs_another_reconcile()
 
     def escalate(self) -> None:
@@ -137,12 +141,12 @@ class ChildSet:
                     rules.after_prune(of_kind)
 
     def forget_all(self) -> None:
-        """Clean up our annotations on an owner that has opted out, such as the record of its completed Jobs."""
+        """Clean up our annotations, such as the list of completed Jobs, on an owner that we no longer manage."""
         for rules, _ in self._record_keepers():
             rules.after_prune(())
 
     def after_deletion(self, seen: Policy | None) -> None:
-        """Call `KindRules.after_deletion` for each kind that keeps a record in the owner.
+        """Call `KindRules.after_deletion` for each kind that keeps state in an annotation of the owner.
 
         :param seen: the deletion policy that the watch events of the owner have shown, if any
         """
@@ -151,11 +155,14 @@ class ChildSet:
 
     @cached_property
     def _stored_afterwards(self) -> list[Stored]:
-        """The cached children after the reconcile function has returned. A later change triggers another reconcile."""
+        """The children in the cache, read once after the reconcile function has returned.
+
+        The value need not be refreshed, because a later change to a child triggers another reconcile.
+        """
         return self._engine.kinds.stored(self.owner.latest)
 
     def _record_keepers(self) -> Iterator[tuple[KindRules, list[Outcome]]]:
-        """Yield the rules and the outcomes of each kind that keeps a record in an annotation of the owner.
+        """Yield the `KindRules` and the children's outcomes for each kind that keeps state in an owner annotation.
 
         A kind is included if the owner already has its annotation, or if a child of that kind is desired.
         """
@@ -176,7 +183,8 @@ class ChildSet:
 
     def _hand_out(self, children: Sequence[Object]) -> None:
         for child in children:
-            # The function may edit this child and pass it to `apply_children`. Keep the original to find the edit.
+            # The reconcile function may edit this child and pass it to `apply_children`. Keep the original, so that we
+            # can compute what was edited.
             self._read[child.uid, child.resource_version] = child
             self._attempt.seen_secrets.add((child.api_version, child.kind), child)
 
@@ -235,7 +243,8 @@ class ChildSet:
         """Return whether a kind is namespaced, and whether it can be scaled."""
         try:
             info = self._client.resource(kind).info()
-        # The CRD may be a child that we have not created yet. If the kind is really missing, the write reports it.
+        # The kind's CRD may be a child that we have not created yet. If no such CRD is desired, the error is reported
+        # later, when we try to write `child`.
         except KindNotFoundError:
             if definition := self._definitions.get((kind[0].rpartition("/")[0], kind[1])):
                 return definition.manifest["spec"].get("scope") == "Namespaced", False
@@ -243,7 +252,7 @@ class ChildSet:
         return info.namespaced, "scale" in info.subresources
 
     def _origin(self, child: Desired, metadata: Json) -> Object | None:
-        """Return the stored child that the function has read and passed to `apply_children` as `child`.
+        """Return the stored object that the reconcile function read and then passed to `apply_children` as `child`.
 
         Return None if `child` is a new manifest, or a copy of a different object.
         """
@@ -311,7 +320,8 @@ class ChildSet:
     def _cached(self, child: Desired) -> Object | None:
         """Return the last known state of a child.
 
-        If the cache lags and does not have an existing child, our attempt to create the child gets a conflict.
+        The cache might lag and lack a child that exists. We then try to create the child, and the resulting conflict
+        makes us read the child from the server.
         """
         owned = self._engine.kinds[child.kind]
         stored = owned.cached(child.id.key)
@@ -343,8 +353,8 @@ class ChildSet:
             outcome.waiting = f"it waits for {definition.id}"
             if crd and readiness(crd).state == "InProgress":
                 self._unserved.append(child.id)
-        # Postpone a new webhook while custom objects still wait for their CRD. If we created the webhook first, the
-        # API server would reject those objects until the webhook's server is running.
+        # Postpone a new webhook while custom objects still wait for their CRD. The webhook might intercept those
+        # objects. If we created it first, the API server would reject them until the webhook's server is running.
         if stored is None and self._unserved and wave_of(child.id) is Wave.WEBHOOKS:
             outcome.waiting = f"it waits for {min(self._unserved)}"
         return not outcome.waiting
@@ -380,8 +390,8 @@ def _edit(read: Object, child: Child, data: Json) -> Json:
     before = stored if isinstance(child, Mapping) else to_json(from_object(read, type(child)))
     if before == data:
         return {}
-    # A model drops unknown fields and adds defaults. Treat the old and the new state alike, so that these differences
-    # do not look like edits.
+    # A model class drops unknown fields and adds defaults. Pass both the old and the new state through `with_changes`,
+    # so that the dropped fields and the added defaults do not look like edits.
     patch = merge_patch(with_changes(stored, before, before), with_changes(stored, before, data))
     patch.pop("status", None)
     metadata = {name: value for name, value in patch.pop("metadata", {}).items() if name in _EDITABLE}

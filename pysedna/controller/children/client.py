@@ -74,7 +74,7 @@ class ChildClient:
         return write_checked(self.resource(kind), child.key, child, write)
 
     def check_creatable(self, kind: tuple[str, str], body: Json) -> None:
-        """Raise if the server would reject `body` even as a new object.
+        """Raise if the server would reject the creation of `body`, as found by a dry run.
 
         This check keeps us from deleting a child that we could not create again.
         """
@@ -85,7 +85,10 @@ class ChildClient:
                 raise
 
     def expect_deletion(self, child: Object) -> None:
-        """Poll for a terminating child if the cache does not select it, because we get no event when it is gone."""
+        """Schedule another reconcile to check on a terminating child, if the cache's selectors exclude that child.
+
+        No watch event tells us when such a child is gone.
+        """
         if not self._engine.kinds[child.api_version, child.kind].cache.selects(child):
             self.owner.delays.append(_UNWATCHED_SECONDS)
 

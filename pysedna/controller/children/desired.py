@@ -30,11 +30,11 @@ class Desired:
     """A child that was passed to `Context.apply_children`.
 
     :param manifest: the child without tracking labels and annotations, status, and the fields that the server sets
-    :param digest: a hash of the manifest. It is stored in the child, to show whether the manifest has changed since it
-        was applied. Restoring the owner from a backup does not change the digest
+    :param digest: a hash of the manifest. It is stored in the child, to show whether the manifest has changed since the
+        last apply. Restoring the owner from a backup does not change the digest
     :param owns: the `Owns` options of the child's kind
     :param scalable: whether the kind has the scale subresource
-    :param confidential_field: the name of a top-level map whose values are left out of all digests
+    :param confidential_field: the name of a top-level map, such as a Secret's data, whose values are never hashed
     :param read: the stored child, if the reconcile function has read it and passed it to `apply_children`. The
         manifest is then not applied, and only `edit` is written
     :param edit: a merge patch with the changes that the reconcile function has made to `read`
@@ -104,9 +104,9 @@ def desired(
 
 
 def references(obj: Json) -> set[Address]:
-    """Return the `addresses` of the objects that `obj` may depend on.
+    """Return the addresses (pairs of scope and name) of the objects that `obj` may depend on.
 
-    These objects are its Namespace, and the objects named in fields such as secretName.
+    These objects are the Namespace of `obj`, and the objects named in fields such as secretName.
     """
     namespace = obj["metadata"].get("namespace", "")
     names = {name for field, value in obj.items() if field != "metadata" for name in _names(value)}
@@ -115,7 +115,7 @@ def references(obj: Json) -> set[Address]:
 
 
 def addresses(child: ChildId) -> list[Address]:
-    """Return the ways in which another object can refer to `child`."""
+    """Return the addresses (pairs of scope and name) by which another object can refer to `child`."""
     places = [_NAMESPACES] if child[:2] == ("", "Namespace") else [child.key.namespace, _ANYWHERE]
     return [(place, child.key.name) for place in places]
 
@@ -136,8 +136,11 @@ def _names(value: Any) -> Iterator[str]:
 def _normal(value: Json | list[Any]) -> Any:
     """Return a copy of `value` without nulls, and without tracking labels and annotations at any depth.
 
-    None means "not set", as in a model. Applying a null would take the field from its field manager and reset it.
-    A tracking annotation in a pod template would restart the pods whenever the annotation changes.
+    Nulls are removed because None means "not set", as in a model class. Applying a null would instead take the field
+    from its field manager and reset the field.
+
+    Tracking annotations are removed at any depth because one in a pod template would restart the pods whenever its
+    value changes.
     """
     if isinstance(value, list):
         return [_normal(item) if type(item) in (dict, list) else item for item in value]

@@ -21,7 +21,7 @@ class Engine:
     kinds: OwnedKinds
     own_versions: OwnVersions
     has_opted_out: Callable[[Object], bool]
-    """Returns whether an object has opted out, which means that the option `manages` rejects it."""
+    """A function that returns whether an object has opted out, which means that `manages` returns False for it."""
 
     @property
     def finalizer(self) -> str:

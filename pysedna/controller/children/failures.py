@@ -7,8 +7,8 @@ With ``check=False``, the reconcile function receives the failures as values. Ot
 failure. How a write is retried depends on how the reconcile ends:
 
 - If the reconcile returns, the write waits for its own backoff, and the key is requeued for the end of that backoff.
-- If the reconcile raises, the controller retries the whole reconcile with the controller's backoff. So we end the
-  separate backoff of each write that was passed to `escalate`.
+- If the reconcile raises, the controller retries the whole reconcile with the controller's backoff. A second backoff is
+  then unnecessary, so we end the separate backoff of each write that was passed to `escalate`.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from pysedna.controller.loop.request_pool import Task
 class _Pending(NamedTuple):
     write: FailedWrite
     delay: float  # seconds until the write is sent again
-    error: Exception | None  # None if this reconcile has not sent the write, or has raised the error
+    error: Exception | None  # None if this reconcile has not sent the write, or has already raised the write's error
 
 
 class WriteFailures:
@@ -39,7 +39,7 @@ class WriteFailures:
 
     @property
     def errors(self) -> list[Exception]:
-        """The errors that this reconcile has received and not raised."""
+        """The errors of the writes that failed in this reconcile, except for those that were passed to `escalate`."""
         return [each.error for each in self._pending.values() if each.error is not None]
 
     @property
@@ -67,6 +67,9 @@ class WriteFailures:
         return any(self._pending[request].write.error is error for request in self._escalated)
 
     def leave_to_controller(self) -> None:
-        """End the backoff of the escalated writes, because the reconcile has raised and will be retried."""
+        """End the backoff of the writes that were passed to `escalate`.
+
+        Call this method if the reconcile has raised. The controller then retries the reconcile with its own backoff.
+        """
         for request in self._escalated:
             self._retries.end_backoff(request)

@@ -24,8 +24,9 @@ Path = tuple[str, ...]  # members of FieldsV1, such as ("f:spec", "f:replicas")
 
 _BEFORE_FIRST_APPLY = "before-first-apply"  # the manager that the server assigns if an object had no managedFields
 HEAD = ("apiVersion", "kind", "metadata")
-# The cluster fills in these fields, but after a restore they look as if the writer of the manifest had set them. If we
-# inherited them, our next apply would remove them.
+# Fields that `inherit` does not take over from a former field manager. The cluster fills in these fields, but after a
+# restore from a backup, managedFields attribute them to the client that wrote the whole object. If we took them over,
+# our next apply would remove them.
 _NOT_INHERITED = (
     *("f:caBundle", "f:clusterIP", "f:clusterIPs", "f:finalizers", "f:healthCheckNodePort", "f:nodePort"),
     *("f:kubectl.kubernetes.io/restartedAt", "f:status"),
@@ -48,7 +49,7 @@ def of_others(stored: Json, manager: str) -> Json:
 
 
 def members(value: Json | list[Any], fields: Json) -> list[tuple[Any, str]]:
-    """Return pairs of a map key or list index of `value` and its FieldsV1 member.
+    """Pair each map key or list index of `value` with the FieldsV1 key that stands for it, such as "f:spec".
 
     For a list, only the items that appear in `fields` are returned.
     """
@@ -108,13 +109,14 @@ def lost(manifest: Any, fields: Mapping[str, Any] | None, stored: Any) -> Path |
     """Return the path of the first field of `manifest` that another client has changed or removed, or None.
 
     Such a field has a different value in `stored`, and is no longer among the `fields` that we manage. Comparing values
-    is not enough, because the server and its webhooks rewrite values (``0.5`` becomes ``500m``). Ownership shows the
-    difference: if another client changes or removes a field, the server takes the field away from its previous manager.
+    is not enough, because the server and its webhooks rewrite values (``0.5`` becomes ``500m``). After such a rewrite,
+    we still manage the field. But if another client changes or removes a field, the server takes the field away from
+    its previous manager.
     """
     if manifest == stored:
         return None
     if fields is None:
-        return None if manifest == [] and not stored else ()  # an empty list has no manager
+        return None if manifest == [] and not stored else ()  # managedFields never list an empty list, so it is no loss
     if isinstance(manifest, dict):
         present = stored if isinstance(stored, dict) else {}
         for name, value in manifest.items():
@@ -123,7 +125,7 @@ def lost(manifest: Any, fields: Mapping[str, Any] | None, stored: Any) -> Path |
                 and (path := lost(value, fields.get(f"f:{name}"), found)) is not None
             ):
                 return (f"f:{name}", *path)
-    elif isinstance(manifest, list) and fields:  # an atomic list has no fields
+    elif isinstance(manifest, list) and fields:  # for an atomic list, managedFields do not list the items
         members = [member for member in fields if member != "."]
         if len(members) != len(manifest):
             return ()
@@ -146,9 +148,12 @@ def describe_loss(stored: Json, path: Path, manager: str) -> str:
 
 
 def inherit(stored: Json, manifest: Json, manager: str, *, all_content: bool) -> list[Json] | None:
-    """Return managedFields in which `manager` takes over from the former writers of `manifest`, or None if none exist.
+    """Return managedFields in which `manager` takes over fields from the object's former writers.
 
-    `manager` gets the fields that the manifest sets. With `all_content`, it also gets the former writers' other fields
+    A former writer is a field manager that wrote the object before `manager` applied it, such as Helm. Return None if
+    the object has no former writer.
+
+    `manager` gets the fields that `manifest` sets. With `all_content`, it also gets the former writers' other fields
     outside the metadata, so that the next apply removes them. Without `all_content`, those other fields are left
     without a manager, like defaults, and stay in the object.
     """
@@ -188,7 +193,7 @@ def release_replicas(entries: Sequence[Json], manager: str) -> list[Json] | None
     result = copy.deepcopy([*entries])
     spec = (_apply_entry(result, manager) or {})["fieldsV1"]
     del spec["f:spec"]["f:replicas"]
-    if not spec["f:spec"]:  # an empty set of members would stand for the whole spec
+    if not spec["f:spec"]:  # in FieldsV1, an empty "f:spec" would mean that we manage the whole spec
         del spec["f:spec"]
     return result
 
@@ -218,7 +223,7 @@ def move_to_version(stored: Json, old: str, new: str) -> list[Json] | None:
 
 
 def claim_obstacles(stored: Json, manifest: Json, manager: str, rejected_fields: Iterable[str]) -> list[Json] | None:
-    """Return managedFields in which `manager` takes over the stored fields that block a valid `manifest`.
+    """Return managedFields in which `manager` takes over the stored fields that make an apply of `manifest` fail.
 
     The next apply then removes these fields. Return None if no such field is found. There are two cases:
 
@@ -259,7 +264,11 @@ def _claim_extra(names: list[str], manifest: Any, stored: Any, ours: Json, other
 
 
 def _claim_replacements(manifest: Any, ours: Json, theirs: Json, stored: Any) -> None:
-    """In each map or list that has lost a part of `manifest`, move the members that another manager added to `ours`."""
+    """Move the fields that have replaced a part of `manifest` from `theirs` to `ours`, which are both FieldsV1.
+
+    If a stored map or list lacks an entry of the manifest, the entries that the other manager has added to that map or
+    list count as replacements.
+    """
     if isinstance(manifest, dict) and isinstance(stored, dict):
         lacks = any(name not in stored and f"f:{name}" not in ours for name, value in manifest.items() if value != [])
     elif isinstance(manifest, list) and isinstance(stored, list):
@@ -277,7 +286,10 @@ def _claim_replacements(manifest: Any, ours: Json, theirs: Json, stored: Any) ->
 
 
 def _is_separate_item(item: object, manifest: object) -> bool:
-    """Return whether a list item was added rather than edited, which we assume if no manifest item has its name."""
+    """Return whether `item` is an additional list item, rather than an edited version of an item of `manifest`.
+
+    We assume an additional item if no item of `manifest` has the same name.
+    """
     if not (isinstance(manifest, list) and isinstance(item, dict) and item.get("name")):
         return False
     names = [other.get("name") for other in manifest if isinstance(other, dict)]
@@ -312,7 +324,7 @@ def _has(entry: Json, path: Path) -> bool:
 
 
 def _shares(value: Any, fields: Json) -> bool:
-    """Return whether `fields` includes a part of `value`, or shows that its manager created a map that `value` has."""
+    """Return whether the manager of `fields` (a FieldsV1 set) has set any field of `value`, or created a map in it."""
     for member, below in fields.items():
         part = part_of(value, member)
         created = "." in below and member not in ("f:labels", "f:annotations")
@@ -322,9 +334,9 @@ def _shares(value: Any, fields: Json) -> bool:
 
 
 def _desired_fields(value: Any, fields: Json, stored: Any) -> Json:
-    """Return the members of `fields` that are present in `value`, in the form that an apply of `value` would record.
+    """Return the subset of `fields` (a FieldsV1 set) that `value` sets, as an apply of `value` would record it.
 
-    Members whose `stored` value differs from `value` are left out, so that `lost` reports them as drift.
+    A field whose `stored` value differs from `value` is left out, so that `lost` reports the field as drift.
     """
     result = {}
     for member, below in fields.items():
@@ -360,7 +372,7 @@ def _item_name(member: str) -> str:
 
 
 def part_of(value: object, member: str) -> Any:
-    """Return the field or item of `value` that a member of FieldsV1 names, or None."""
+    """Return the field or list item of `value` that a FieldsV1 key such as "f:spec" refers to, or None."""
     prefix, _, text = member.partition(":")
     if isinstance(value, dict):
         return value.get(text) if prefix == "f" else None
@@ -369,6 +381,6 @@ def part_of(value: object, member: str) -> Any:
     key = msgspec.json.decode(text)
     if prefix == "v":
         return key if key in value else None
-    # A manifest may omit a part of the key that has a default.
+    # A list item in a manifest may omit a field of its merge key if that field has a default, like a port's protocol.
     matches = [item for item in value if all(item.get(name, part) == part for name, part in key.items())]
     return max(matches, key=lambda item: len(item.keys() & key.keys()), default=None)

@@ -3,9 +3,9 @@
 A fight has one of two causes. Either the manifest contains a random value or the current time, so that every reconcile
 changes it. Or another controller undoes our write, at once or an hour later.
 
-A manifest may also change often for good reasons. The difference is that a reconcile between two such changes finds
-nothing to write, see `Fights.rest`. To give that reconcile a chance to happen, a repeated write for the same cause
-triggers another reconcile. The first write for a cause does not.
+A manifest may also change often for good reasons. In that case, a reconcile between two changes finds nothing to write
+(see `Fights.rest`), which never happens with a random value. To run this test, we trigger another reconcile whenever we
+write a child repeatedly for the same cause. The first write for a cause triggers no reconcile.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class _Fight(NamedTuple):
 
 
 class Fights:
-    """Counts the writes to one owner's children by cause. Thread-safe.
+    """Counts the writes to one owner's children, separately for each child and each `Write.cause`. Thread-safe.
 
     A change to the owner's spec resets the counts.
     """
@@ -52,7 +52,7 @@ class Fights:
         return max(0.0, fight.time + delay - self._clock.now())
 
     def is_repeated(self, owner: Owner, child: ChildId, write: Write) -> bool:
-        """Return whether `child` was written for the same cause before, and that count has not been reset."""
+        """Return whether `child` was already written for the cause of `write` since the count was last reset."""
         with self._lock:
             return self._continued(owner, child, write) is not None
 
@@ -67,11 +67,11 @@ class Fights:
     def rest(self, child: ChildId) -> None:
         """Record that a child needs no write.
 
-        This shows that the manifest is stable, so the count of manifest changes is reset. The counts of drift repairs
-        are kept, because another controller may change the child again later.
+        The child's manifest is evidently stable, so the count of writes for a changed manifest is reset. The counts of
+        writes that repaired drift are kept, because another controller may change the child again later.
 
-        Pods terminate and get evicted in normal operation. So once a Pod has been seen to exist, creating it again
-        does not count as a fight.
+        Pods terminate and get evicted in normal operation. So for a Pod, the count of creations is also reset, and
+        creating the Pod again later does not lead to throttling.
         """
         if not self._fights:
             return
@@ -88,8 +88,8 @@ class Fights:
             self._fights = {key: fight for key, fight in self._fights.items() if key[0] in children}
 
     def _continued(self, owner: Owner, child: ChildId, write: Write) -> _Fight | None:
-        # A new spec is a good reason to write again, so it resets the counts. We compare the spec itself: without the
-        # status subresource, every status write also increments the generation.
+        # A new spec of the owner is a good reason to write again, so it resets the counts. We compare the spec instead
+        # of the generation, because without the status subresource, every status write increments the generation.
         if owner.obj.resource_version != self._version:
             self._version, spec = owner.obj.resource_version, hash(repr(owner.obj.to_dict().get("spec")))
             if spec != self._spec:
@@ -97,8 +97,9 @@ class Fights:
         fight = self._fights.get((child, write.cause))
         if fight is None or self._clock.now() - fight.time >= _RESET_AFTER:
             return None
-        # If the child needed no write in between, a different edit is normal work. The same edit again means that
-        # another client has undone it.
+        # An edit is a change that the reconcile function made to a child that it had read. If the child has needed no
+        # write since the last edit, a different edit is normal work and starts a new count. The same edit again means
+        # that another client has undone it, so the count continues.
         return None if fight.was_stable and fight.edit != _edit(write) else fight
 
 
@@ -116,7 +117,10 @@ def describe(child: ChildId, write: Write) -> str:
 
 
 def _edit(write: Write) -> int:
-    """Return a hash of the edit in `write`. The edit itself is not kept, because it may contain Secret data."""
+    """Return a hash of the reconcile function's edit that `write` sends, or 0 if the write has another cause.
+
+    We keep only a hash, because the edit may contain Secret data.
+    """
     if write.cause != EDITED:
         return 0
     return hash(repr(with_version(write.body, {"resourceVersion": ""})))

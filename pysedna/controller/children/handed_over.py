@@ -19,7 +19,7 @@ from pysedna.controller.loop.caches import get_live
 
 
 def find_handed_over(client: ChildClient, kind: tuple[str, str]) -> list[Stored]:
-    """Return the children of one kind that have been handed over to the owner and are not cached."""
+    """Return the uncached children of one kind that an earlier operator created for the owner."""
     engine, memory = client.owner.engine, client.memory
     if engine.adopt or kind in memory.searched_in_vain or _has_applied_all(client):
         return []
@@ -32,14 +32,18 @@ def find_handed_over(client: ChildClient, kind: tuple[str, str]) -> list[Stored]
 def _has_applied_all(client: ChildClient) -> bool:
     owner, memory = client.owner.latest, client.memory
     if memory.has_applied_all is None:
-        # The owner's status does not show whether all children were applied. Assume so if we have written any child.
+        # The owner's status does not show whether all children were ever applied. If we have written any child, assume
+        # that we have written all of them.
         stored = client.owner.engine.kinds.stored(owner)
         memory.has_applied_all = any(tracking.relation(child.obj, owner) is Relation.OWN for child in stored)
     return memory.has_applied_all
 
 
 def _search(client: ChildClient, kind: tuple[str, str]) -> Iterator[Object]:
-    """Yield the handed over children of a kind. Only metadata is listed, so unrelated Secret data is never loaded."""
+    """Yield the children of one kind that an earlier operator created for the owner.
+
+    The list request asks only for metadata, so the data of unrelated Secrets is never loaded.
+    """
     owner, resource = client.owner.latest, client.resource(kind)
     owns, cache = client.owner.engine.kinds[kind]
     if cache.is_absent():

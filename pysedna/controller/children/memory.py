@@ -23,9 +23,12 @@ class Memory:
         self.fights = Fights(clock)
         self.retries = Retries(clock)
         self.followed_up: dict[ChildId, str] = {}
-        """For each child, the state at which `KindRules.follow_up` last finished. Used only to avoid requests."""
+        """For each child, a fingerprint of its state when `KindRules.follow_up` last finished.
+
+        While the fingerprint stays the same, the call is skipped. This only serves to save requests.
+        """
         self.waiting_since: dict[ChildId, float] = {}
-        """For each child whose `KindRules` are polling for something, the clock time at which the polling began."""
+        """For each child that is polled while it waits for related objects, the clock time when the polling began."""
         self.has_applied_all: bool | None = False
         """Whether a reconcile has ever written all desired children; None if that is not known. See `handed_over`."""
         self.searched_in_vain: set[tuple[str, str]] = set()
@@ -33,7 +36,7 @@ class Memory:
         self.unanswered: dict[ChildId, tuple[str, str]] = {}
         """The children outside the owner's namespace whose create request failed but may still take effect.
 
-        The values are the kinds of these children.
+        Each value is the (api_version, kind) of the child.
         """
 
     def retain(self, objects: Container[ChildId]) -> None:

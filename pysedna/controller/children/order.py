@@ -18,7 +18,7 @@ CRD = ("apiextensions.k8s.io", "CustomResourceDefinition")
 
 
 class Wave(enum.IntEnum):
-    """A group of kinds. Waves with lower values are written first and deleted last."""
+    """A group of kinds that are written concurrently. Waves with lower values are written first and deleted last."""
 
     DEFINITIONS = 0
     NEEDS = 1  # objects that pods need, such as ConfigMaps; the default for built-in kinds
@@ -50,12 +50,12 @@ def defined_kind(crd: Mapping[str, Any]) -> tuple[str, str] | None:
 
 
 def wave_of(child: ChildId) -> Wave:
-    """Return the wave of a child."""
+    """Return the wave of a child, which determines the child's place in the order of writes and deletions."""
     return Wave.WORKLOADS if is_custom_group(child.group) else _WAVES.get(child.kind, Wave.NEEDS)
 
 
 def waves(items: Iterable[T], id_of: Callable[[T], ChildId], *, deleting: bool = False) -> list[list[T]]:
-    """Group `items` into waves, in the order for writing, or for deletion if `deleting` is set.
+    """Group `items` into waves (lists that are handled concurrently), in the order for writing or for `deleting`.
 
     Within a wave, the items keep their order.
 

@@ -1,8 +1,8 @@
 """`OwnedKinds`: the caches of a reconciler's children, in which we look up the stored children of an owner.
 
-The caches select objects by our label, so that owning Secrets does not load every Secret of the cluster. An object that
-has lost the label is found again only if a reconcile declares a child of that name. So a user can remove the label to
-release a child from the reconciler.
+The caches select objects by our label, so that a reconciler that owns Secrets does not load every Secret of the
+cluster. An object that has lost the label is found again only if a reconcile declares a child of that name. So if a
+user removes the label from a child that is no longer desired, the reconciler leaves that object alone.
 """
 
 from __future__ import annotations
@@ -39,8 +39,8 @@ class OwnedKind(NamedTuple):
 def check_owns(owns: Sequence[Owns]) -> list[Owns]:
     """Validate `owns` and return it, or raise ValueError.
 
-    If the reconciler owns CRDs, all custom kinds are made optional, because their CRD may be a child that does not
-    exist yet.
+    If the reconciler owns CRDs, all custom kinds in `owns` get ``optional=True``. The CRD of such a kind may itself be
+    a child that does not exist yet.
     """
     kinds = [kind_of(child.kind) for child in owns]
     policies: dict[tuple[str, str], object] = {}
@@ -104,8 +104,9 @@ class OwnedKinds:
         """Return the cached objects that may be children of `owner`, of one kind or of all."""
         found: dict[str, Stored] = {}  # by uid: a kind may be cached in two API versions
         for owned in self._kinds.values() if kind is None else [self[kind]]:
-            # The cache skips namespaces that have not synced yet, and their children trigger another reconcile later.
-            # That is too late for an owner that is being deleted. In that case use the lister, which skips nothing.
+            # `Cache.by_index` skips namespaces that have not synced yet. Normally that is fine, because the children in
+            # those namespaces trigger another reconcile when they arrive. But an owner that is being deleted might be
+            # gone by then, so for such an owner use the lister, which skips nothing.
             by_index = (owned.cache.informer.lister if owner.is_deleted else owned.cache).by_index
             for child in (*by_index(self._index, owner.obj.uid), *by_index(self._index, str(owner.obj.key))):
                 found.setdefault(child.uid, Stored(child, owned.owns))
@@ -117,7 +118,8 @@ class OwnedKinds:
         """Write a child so that its event causes no reconcile of `owner`. See `OwnVersions.write`."""
         written = self._own_versions[kind].write(key, version, send)
         if written.resource_version != version and any(each.uid != owner.uid for each in written.owner_references):
-            for other in set(self._owner_keys(written)) - {owner.key}:  # the event is dropped for all owners
+            # The event is dropped for the child's other owners too, so queue those owners explicitly.
+            for other in set(self._owner_keys(written)) - {owner.key}:
                 self._enqueue(other)
         return written
 
@@ -139,21 +141,21 @@ class OwnedKinds:
         for reference in child.owner_references:
             is_reconciled = (reference.group, reference.kind) == (self._owners.kind.group, self._owners.kind.kind)
             if is_reconciled and not any(key.name == reference.name for key in keys):
-                # A reference does not tell whether the owner has a namespace.
+                # An owner reference does not say whether the owner is namespaced or cluster-scoped, so try both keys.
                 keys += filter(self._owners.has, {ObjectKey(space, reference.name) for space in (child.namespace, "")})
         return keys
 
 
 def _is_foreign(versions: OwnVersions, event: Event) -> bool:
-    """Return False for the events of our own quiet writes, so that this predicate drops them."""
+    """Return False for an event that comes from our own `OwnedKinds.write_quietly`, so that the event is dropped."""
     return event.new is None or not versions.absorb(event.old, event.new)
 
 
 def _index_values(child: Object) -> list[str]:
     """Return the values under which a child is indexed.
 
-    These are the owner's key from the tracking annotations, if they name an owner, and the uids of the owner references
-    that the annotations do not cover.
+    If the tracking annotations name an owner, the child is indexed under that owner's key. The child is also indexed
+    under the uid of each owner reference, except for the owner uid that those annotations contain.
     """
     key = tracking.owner_key(child)
     uids = [reference.uid for reference in child.owner_references]

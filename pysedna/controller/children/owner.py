@@ -31,9 +31,9 @@ class OwnerHandle:
     def __init__(self, obj: Object, engine: Engine, attempt: Attempt) -> None:
         self.engine, self.attempt = engine, attempt
         self.latest = Owner(obj, engine.name, engine.adopt)
-        """The latest known version, as an immutable value for `plan`. It is replaced after each write and conflict."""
+        """The owner's latest known version, as an immutable value. It is replaced after each write and conflict."""
         self.delays: list[float] = []
-        """Delays in seconds after which to reconcile again, for work that no event triggers (a throttled write)."""
+        """Seconds after which to reconcile again, for work that no event will trigger, such as a throttled write."""
         self._was_deleted_at_start = self.latest.is_deleted
         self._lock = threading.RLock()
 
@@ -64,9 +64,9 @@ class OwnerHandle:
     def check_alive(self) -> None:
         """Raise Cancelled if the server shows a deletion of the owner that `latest` does not show yet.
 
-        Call this method before a write that makes existing objects depend on the owner. If the owner has been deleted
-        with ``--cascade=orphan``, a new reference to the owner would get those objects deleted. client-go's
-        RecheckDeletionTimestamp makes the same live read.
+        Call this method before a write that adds an owner reference to existing objects. If the owner has been deleted
+        with ``--cascade=orphan``, the garbage collector would delete any object that gets such a reference afterwards.
+        client-go's RecheckDeletionTimestamp makes the same live read.
         """
         live = self.read_live()
         if live is None or (live.deletion_timestamp is not None and not self.latest.is_deleted):
@@ -82,9 +82,9 @@ class OwnerHandle:
     def patch(self, body: Json, *, client: Client | None = None, quietly: bool = True, **options: Any) -> None:
         """Send one merge patch, and keep the response.
 
-        :param quietly: drop the watch event for this write, because the reconcile that it triggers would cut a
-            ``requeue_after`` short. The event is dropped only if `body` has the latest resourceVersion, because
-            otherwise the event may include changes by other clients
+        :param quietly: drop the watch event for this write. The event would otherwise trigger a reconcile at once,
+            before ``requeue_after`` has passed. The event is dropped only if `body` has the latest resourceVersion as a
+            precondition, because otherwise the event might include changes by other clients
         :param options: keyword arguments for `Resource.patch`
         """
         with self._lock:
@@ -146,7 +146,7 @@ class OwnerHandle:
 
     def warn(self, reason: str, message: str) -> None:
         """Log a warning about the owner, and record it as an event."""
-        # Log the warning here. The recorder would skip it if the owner has reached its rate limit for events.
+        # Log the warning ourselves. The recorder would not log it if the owner has reached its rate limit for events.
         self.log(logging.WARNING, "%s: %s", reason, message)
         self.attempt.recorder.event(self.obj, "Warning", reason, message, log=False)
 

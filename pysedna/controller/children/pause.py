@@ -26,6 +26,6 @@ def is_paused(obj: ObjectLike) -> bool:
 def pause_changed(event: Event) -> bool:
     """Return whether an update event pauses or resumes its object.
 
-    Such an update does not change the generation, so predicates often drop the event.
+    Such an update does not change the generation, so other predicates, like `generation_changed`, often drop the event.
     """
     return event.old is not None and event.new is not None and is_paused(event.old) != is_paused(event.new)

@@ -31,7 +31,8 @@ _IMMUTABLE = re.compile(r"immutable|(?:may not|cannot) (?:be )?(?:change|update|
 _REMOVED_VERSION = re.compile(r"request to convert CR to an invalid group/version: ([\w./-]+)")
 _QUOTA = re.compile(r"exceeded quota: \S+, requested: (\S+), used: \S+, limited: (\S+)")
 _ALLOCATED = ("clusterIP", "clusterIPs", "healthCheckNodePort")
-_FIXED_AT_CREATION = ("Job", "PersistentVolume", "PersistentVolumeClaim", "Pod")  # no field can be removed from them
+# The kinds from which an update cannot remove any field.
+_FIXED_AT_CREATION = ("Job", "PersistentVolume", "PersistentVolumeClaim", "Pod")
 _REPLACE_ADVICE = {
     **dict.fromkeys(("Job", "Pod"), "deletes it even while it runs, and starts it again"),
     "StatefulSet": "keeps its claims and the pods that still fit (see docs/howto/grow-a-volume.md)",
@@ -52,8 +53,8 @@ class Write:
 
     :param body: the request body, with the preconditions in its metadata
     :param last: whether the child is up to date after this write
-    :param takes: set if the write gives the child an owner reference or a new owner. It is the child's relation to the
-        owner before the write. Before such a write is sent, the writer checks that the owner still exists
+    :param takes: for a write that gives the child an owner reference or a new owner, the child's relation to the owner
+        before the write. For other writes, None. If `takes` is set, the writer first checks that the owner still exists
     :param manager: the field manager; empty means the name of the reconciler
     """
 
@@ -70,7 +71,7 @@ def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write |
     """Return the next write, or None if there is nothing to do. Raises OwnershipConflict."""
     if stored is None:
         if desired.read is not None:
-            return None  # the function passed a child that it had read. It was deleted since, so do not recreate it
+            return None  # the reconcile function passed a child that it had read. Do not recreate it after its deletion
         if owner.is_deleted and "foregroundDeletion" in owner.obj.finalizers and _is_referenced(owner, desired, None):
             return None  # the garbage collector would delete the new child at once
         return _apply(desired, body_of(owner, desired, None), ONLY_IF_ABSENT, "created", MISSING)
@@ -80,7 +81,8 @@ def next_write(owner: Owner, desired: Desired, stored: Object | None) -> Write |
     if stored.deletion_timestamp is not None:
         return None
     if is_paused(stored):
-        # Even a paused child must lose its owner reference if it is to be kept, or the garbage collector deletes it.
+        # A child that is to outlive its owner must lose its owner reference even while it is paused. Otherwise the
+        # garbage collector would delete the child with the owner.
         return release(owner, stored) if _retention(desired, stored) is Retention.KEEP else None
     is_referenced = _is_referenced(owner, desired, stored)
     tracking_patch = _tracking_patch(owner, desired, stored, relation, is_referenced=is_referenced)
@@ -114,8 +116,8 @@ def is_held_back(owner: Owner, desired: Desired, stored: Object) -> bool:
         return True
     if desired.read or not desired.owns.update:
         return False
-    # The digest leaves out confidential values. If one differs, we cannot tell whether a user has edited the child or
-    # the manifest has a new value. Assume that the manifest has a new value.
+    # The manifest's digest leaves out confidential values, such as a Secret's data. If such a value differs, we cannot
+    # tell whether a user has edited the child or the manifest has a new value. Assume the manifest has a new value.
     return _has_other_values(desired, stored.to_dict()) or stored.annotations.get(tracking.DIGEST) != desired.digest
 
 
@@ -132,7 +134,7 @@ def after_rejection(
     The result is either a modified apply, or a write that removes the cause of the rejection.
 
     :param replacement: `KindRules.replacement` of the child's kind
-    :raises TemporaryError: an immutable field would change, and the child may not be replaced
+    :raises TemporaryError: an immutable field would change, and the child must not be replaced
     """
     if removed := _REMOVED_VERSION.search(error.message):
         entries = fields.move_to_version(stored.to_dict(), removed[1], desired.kind.api_version)
@@ -152,7 +154,8 @@ def after_rejection(
         return _manage(stored, entries, "other fields are in the way of its manifest") if entries else None
     same = changes.unchanged(desired, stored)
     is_same = () in same or (rejected_fields and all(tuple(field.split(".")) in same for field in rejected_fields))
-    # Replacing a child is destructive, so we do it only if the digests prove that the manifest has changed.
+    # Replacing a child is destructive. We do it only if the digests that the last apply stored in the child prove that
+    # the manifest has changed since.
     if is_same or tracking.PARTS not in stored.annotations:
         advice = "make the manifest match it, or delete it, which loses its data and stops its pods"
         raise TemporaryError(f"an immutable field of {desired.id} differs from its manifest: {advice}. {error}")
@@ -235,7 +238,8 @@ def update_reference(owner: Owner, stored: Object) -> Write | None:
 def needs_finalizer(owner: Owner, desired: Desired) -> bool:
     """Return whether our finalizer has to delete this child, instead of leaving it to the garbage collector.
 
-    That is the case if the child cannot have an owner reference, or if it is a CRD, for which deletion order matters.
+    The finalizer is needed if the child cannot have an owner reference. It is also needed for a CRD, because a CRD and
+    the other children have to be deleted in a certain order.
     """
     if desired.id.kind == "CustomResourceDefinition":
         return True
@@ -271,7 +275,9 @@ def _tracking_patch(
     """
     patch: Json = {}
     annotations = {} if relation is Relation.OWN else owner.annotations(desired.id)
-    if not desired.owns.update:  # the manifest is never applied again, so a new keep annotation needs a patch
+    # With update=False, the manifest is never applied again. So if it gains an annotation such as pysedna.io/keep, this
+    # patch has to add the annotation.
+    if not desired.owns.update:
         annotated = desired.manifest["metadata"].get("annotations", {})
         annotations |= {name: annotated[name] for name in KEEP_ANNOTATIONS if name in annotated}
     if annotations := {name: value for name, value in annotations.items() if stored.annotations.get(name) != value}:
@@ -297,9 +303,10 @@ def _update(owner: Owner, desired: Desired, stored: Object, body: Json) -> Write
     digest = (present["metadata"].get("annotations") or {}).get(tracking.DIGEST)
     changed = digest != desired.digest
     if not (entries := present["metadata"].get("managedFields")):
-        # Without managedFields we cannot tell which fields to remove, so send a first apply that makes the server
-        # create them. If the manifest has changed, this apply clears the digest. Storing the new digest would make us
-        # skip the removal of old fields after a crash, and the old digest would no longer describe the child.
+        # Without managedFields we cannot tell which fields to remove, so first send an apply that makes the server
+        # create managedFields. If the manifest has changed, this apply clears the digest annotation, because neither
+        # digest would be right. The old digest would no longer describe the child. The new digest would mark the child
+        # as up to date, so that after a crash we would never remove the old fields.
         body["metadata"]["annotations"][tracking.DIGEST] = "" if changed else digest
         return Write(
             "apply", with_version(body, preconditions(stored)), "updated", "it had no managedFields", last=False
@@ -309,8 +316,8 @@ def _update(owner: Owner, desired: Desired, stored: Object, body: Json) -> Write
     has_other_entries = ours is None or len(entries) > 1
     inherited = fields.inherit(present, body, manager, all_content=all_content) if has_other_entries else None
     # Users remove spec.replicas from a manifest to let an autoscaler take over. An apply would then reset the field to
-    # its default, so we first give up ownership of the field. The same applies if we own the field only because
-    # `KindRules.before_creation` has added it.
+    # its default, so we first give up ownership of the field. We do the same if the manifest never had the field, and
+    # we own it only because `KindRules.before_creation` added it.
     drops_replicas = desired.scalable and "replicas" not in body.get("spec", {})
     if drops_replicas and (released := fields.release_replicas(inherited or entries, manager)):
         return _manage(stored, released, "it keeps its size without spec.replicas")
@@ -320,7 +327,7 @@ def _update(owner: Owner, desired: Desired, stored: Object, body: Json) -> Write
     path = None if changed else fields.lost(body, ours, present)
     if path:
         verb, cause = "restored", fields.describe_loss(present, path, manager)
-    # The digest leaves out confidential values, so they are compared directly.
+    # The digest leaves out confidential values, such as a Secret's data, so those values are compared directly.
     elif changed or ours is None or _has_other_values(desired, present):
         verb, cause = "updated", CHANGED
     else:
@@ -336,13 +343,15 @@ def _apply(desired: Desired, body: Json, version: dict[str, str], verb: str, cau
 def _edit(desired: Desired, tracking_patch: Write | None) -> Write | None:
     """Return the patch with the edits that the reconcile function has made to a child that it had read.
 
-    The patch removes the digest, which no longer describes the child. `tracking_patch` is merged into the same request.
-    If it were sent first, the version that the function has read would be out of date.
+    The patch removes the annotation with the manifest's digest, which no longer describes the child. `tracking_patch`
+    is merged into the same request. If `tracking_patch` were sent first, it would change the resourceVersion, and the
+    edit would then fail with a conflict.
     """
     if not desired.edit or desired.read is None:
         return None
     edited, tracked = desired.edit.get("metadata", {}), tracking_patch.body["metadata"] if tracking_patch else {}
-    # A merge patch replaces whole lists. Require the version that the function read, or we would undo newer changes.
+    # A merge patch replaces whole lists, so it could undo newer changes by other clients. To prevent that, require the
+    # resourceVersion that the reconcile function has read.
     metadata = edited | tracked | preconditions(desired.read)
     for name, more in (("labels", {}), ("annotations", {tracking.DIGEST: None} if desired.owns.update else {})):
         metadata[name] = (edited.get(name) or {}) | tracked.get(name, {}) | more

@@ -7,11 +7,11 @@ a few milliseconds, so we can easily miss it. We accept three proofs that a dele
 
 - The watch event of the delete request shows no "orphan" finalizer.
 - The owner has the "foregroundDeletion" finalizer.
-- We saw one of these proofs earlier, and recorded it in an annotation of the owner.
+- An annotation of the owner says that we saw one of the first two proofs earlier.
 
-Orphaning removes the owner references of the children in the owner's namespace. So a child without a reference casts
-doubt on a cascade. A child that has its reference does not prove a cascade, because the child may have been created
-while the other children were being orphaned.
+Orphaning removes the owner references of the children in the owner's namespace. So if such a child has no reference,
+the deletion might not be a cascade after all. A child that still has its reference does not prove a cascade, because
+the child may have been created while the other children were being orphaned.
 """
 
 from __future__ import annotations
@@ -41,9 +41,12 @@ def after_event(seen: Policy | None, event: Event) -> Policy | None:
 
 
 def decide(owner: Owner, children: Iterable[Object], seen: Policy | None) -> Policy | None:
-    """Return the deletion policy of `owner`, or None if it is unknown or if a child looks orphaned despite a cascade.
+    """Return the deletion policy of `owner`, or None if the policy is uncertain.
 
-    :param children: see `raise_doubt`. The children are iterated only if the result depends on them
+    The policy is uncertain if nothing proves it, or if we saw a cascading deletion but a child looks orphaned.
+
+    :param children: the children that were given an owner reference, as the server has them now. They are iterated
+        only if the result depends on them
     :param seen: the deletion policy that the watch events of the owner have shown, if any
     """
     finalizers, recorded = owner.obj.finalizers, owner.obj.annotations.get(PROPAGATION)
@@ -60,8 +63,8 @@ def raise_doubt(children: Iterable[Object]) -> bool:
 
     Even if the first delete request cascaded, a second request that our watch missed may have orphaned the children.
 
-    A child that still has a second owner does not count as orphaned, because a foreground deletion also removes our
-    reference from such a child.
+    A child looks orphaned only if it has no owner reference at all. If a child has a second owner, a foreground
+    deletion also removes our reference from the child, so the missing reference would prove nothing.
 
     :param children: the children that were given an owner reference, as the server has them now
     """

@@ -1,4 +1,4 @@
-"""`Pruner` deletes the children that `retention` has selected, wave by wave."""
+"""`Pruner` deletes the children that `retention` has selected, in an order that depends on their kinds."""
 
 from __future__ import annotations
 
@@ -34,11 +34,11 @@ class Pruner:
         self.waits_for: ChildId | None = None
         """A child that has to be gone before the remaining children are deleted."""
         self.policy: Policy | None = None
-        """The owner's deletion policy. None if the owner is not deleted, or `find_policy` has not determined it."""
+        """The owner's deletion policy. None if the owner is not being deleted, or if the policy is not known."""
         self.may_delete_outside = False
-        """Whether `find_policy` allows deleting the children of a deleted owner that are outside its namespace."""
+        """Whether `find_policy` allows us to delete the children that are outside the deleted owner's namespace."""
         self.has_pruned_all = False
-        """Whether `finalize` has pruned the children of an owner that has opted out."""
+        """Whether `finalize` has pruned the children of an owner that has opted out of being managed."""
         self._client, self._owner, self._failures = client, client.owner, failures
         self._engine = client.owner.engine
 
@@ -52,15 +52,16 @@ class Pruner:
     ) -> list[FailedWrite]:
         """Delete the `stored` children that are not `desired`.
 
-        :param listed: the uids of the children that `Context.children` has returned, by group and kind. A child of such
-            a kind that reached the cache afterwards is not deleted, because the reconcile function has not seen it. The
-            next reconcile decides about that child
+        :param listed: the uids of the children that `Context.children` has returned, by group and kind. If a kind is in
+            `listed` but a child of that kind is not, the reconcile function has not seen the child, and the child is
+            not deleted. The next reconcile decides about that child
         :param only_obstacles: delete only the children that block the write of a desired child
         :return: the deletions that have failed
         """
         owner = self._owner.latest
         ids = [child.id for child in stored]
-        # Drop the backoffs of children that are gone. Keep the owner's backoff, which `update_status` uses.
+        # Drop the retry backoffs of children that are gone. Keep the backoff of the owner itself, which belongs to a
+        # failed write of `Context.update_status`.
         self._client.memory.retain({ChildId.of(owner.obj), *desired, *ids})
         # The server may show one object under two ids, for example in two API groups. Do not prune a desired child
         # under its other id.
@@ -81,7 +82,8 @@ class Pruner:
     def find_policy(self, seen: Policy | None, applied: Collection[Outcome] = ()) -> None:
         """Determine the owner's deletion policy, if it matters for any child, and record it in an owner annotation.
 
-        Only this process has seen the watch events of the owner. After a restart, the annotation takes their place.
+        The policy is often known only from the watch events that this process has seen. The annotation preserves the
+        policy across a restart of the operator.
 
         :param seen: the deletion policy that the watch events of the owner have shown, if any
         :param applied: the children that this reconcile has written
@@ -99,13 +101,14 @@ class Pruner:
         if self._client.memory.unanswered or self._to_finalize(children):
             self._owner.update(record)
             self.may_delete_outside = self.policy == "Cascade"
-            # If the owner has opted out, its children are to be pruned anyway, so we need no proof of a cascade. We do
-            # not record a cascade in that case, because other reconcilers of the owner read the same annotation.
+            # If the owner has opted out of being managed, its children are to be pruned anyway, so we may delete them
+            # without proof of a cascade. We still do not record the policy as Cascade, because other reconcilers of the
+            # owner read the same annotation and would take it as proof.
             if self.policy is None and self._engine.has_opted_out(self._owner.obj):
                 self.may_delete_outside = not propagation.raise_doubt(self._read_witnesses(children))
 
     def is_cascade(self, seen: Policy | None) -> bool:
-        """Return whether the owner's deletion is known to cascade. This also works if `find_policy` did nothing."""
+        """Return whether the owner's deletion is known to cascade, even if `find_policy` has not set `policy`."""
         witnesses = self._read_witnesses(self._engine.kinds.stored(self._owner.latest))
         return (self.policy or propagation.decide(self._owner.latest, witnesses, seen)) == "Cascade"
 
@@ -115,16 +118,17 @@ class Pruner:
         if not owner.is_deleted or child.retention is Retention.KEEP:
             return False
         if not owner.can_be_referenced(child.obj.namespace):
-            # After an opt-out, we delete children without proof of a cascade. The user may have asked to orphan them,
-            # so in that case keep a StatefulSet whose deletion would also delete its PersistentVolumeClaims.
+            # If the owner has opted out of being managed, `may_delete_outside` can be true although the deletion policy
+            # is unknown. The user might then have asked to orphan the children. To avoid losing data, keep a
+            # StatefulSet whose deletion would also delete its PersistentVolumeClaims.
             return not self.may_delete_outside or (self.policy is None and retention.deletes_claims(child.obj))
         return propagation.ORPHAN in owner.obj.finalizers or not owner.is_referenced_by(child.obj)
 
     def finalize(self, applied: Collection[Outcome] = ()) -> None:
         """Delete the children that the garbage collector cannot delete, or would delete in the wrong order.
 
-        If the owner has opted out but is not being deleted, the garbage collector does nothing. In that case, the
-        children are pruned as if none of them were desired.
+        If the owner is not being deleted but has opted out of being managed, the garbage collector does nothing. In
+        that case, the children are pruned as if none of them were desired.
         """
         owner, kinds = self._owner.latest, self._engine.kinds
         stored = self._children(applied)
@@ -145,15 +149,15 @@ class Pruner:
                 "--cascade=orphan. If they and their data are no longer needed, delete them by hand",
             )
         to_delete = [child for child in to_delete if not self.is_orphaned(child)]
-        # If a child is paused, keep the owner, because nothing would delete the child once the owner is gone. Keep the
-        # other children as well, because one of them may be the Namespace of the paused child.
+        # If a child is paused, delay the owner's deletion, because nothing would delete the child once the owner is
+        # gone. Do not delete the other children yet either, because one of them may be the paused child's Namespace.
         if paused := [child.id for child in to_delete if is_paused(child.obj)]:
             self.waits_for = min(paused)
         else:
             self._delete_or_raise(to_delete, children, _OWNER_DELETED)
 
     def delete_late_children(self) -> None:
-        """Delete the children that were created after their owner was finalized, by a write that had timed out."""
+        """Delete children that appeared after the owner was finalized, because a timed-out creation took effect."""
         owner = self._owner.latest
         stored = self._engine.kinds.stored(owner)
         if not owner.is_deleted:
@@ -191,7 +195,7 @@ class Pruner:
     def _update_references(self, children: Sequence[Stored]) -> None:
         """Update the owner references so that the garbage collector deletes these children with their owner.
 
-        A child that is to be kept loses its owner reference instead.
+        A child that is to outlive its owner loses its owner reference instead.
         """
         owner = self._owner.latest
         for child in children:
@@ -221,8 +225,8 @@ class Pruner:
         for number, wave in enumerate(order, start=1):
             failed += self._failures.send({("delete", each.id): partial(delete, each) for each in wave}).values()
             # A custom object may have a finalizer, and the controller that removes it may be one of our workloads. If
-            # we deleted that workload now, the custom object would be stuck. So if a later wave has a workload, wait
-            # until the custom objects are gone.
+            # we deleted that workload now, the custom object would be stuck. So if any workload is still to be deleted,
+            # wait until the custom objects are gone.
             remaining = [child for child in wave if child.id[:2] in defined and child.id not in gone]
             for child in remaining:
                 self._client.expect_deletion(child.obj)
@@ -234,7 +238,8 @@ class Pruner:
     def _deletion(self, child: Stored, cause: str, current: Object) -> Write | None:
         """Return the write that deletes `current`, the latest state of `child`.
 
-        Return None if the child has meanwhile been annotated to be kept, paused, given to another owner, or orphaned.
+        Return None if the child must no longer be deleted: it has meanwhile been paused, orphaned, given to another
+        owner, or annotated so that we keep it.
         """
         owner = self._owner.latest
         if current.deletion_timestamp is not None or not retention.is_deletable(current, owner):

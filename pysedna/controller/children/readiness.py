@@ -1,8 +1,8 @@
 """Pure functions that determine whether an object is ready, is in progress or has failed, and why.
 
 The rules follow kstatus (``sigs.k8s.io/cli-utils``), which Flux and Helm use; `readiness` lists the differences.
-The messages end up in the status of the owner. They leave out times, restart counts and other values that would cause
-a status write without any progress.
+The messages end up in the status of the owner. They leave out times, restart counts and similar values, which would
+trigger status writes although the object has made no progress.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from informers.support import checked
 Fields = Mapping[str, Any]
 
 _NO_DEADLINE = 2**31 - 1  # with this progressDeadlineSeconds, a Deployment gets no Progressing condition
-_MAX_QUOTE = 1024  # how many characters of another controller's message we quote, so that it fits into a condition
+_MAX_QUOTE = 1024  # the most characters that we quote from another controller's message, to fit into a condition
 
 
 @checked
@@ -44,7 +44,9 @@ _NOT_OBSERVED = Readiness("InProgress", "its controller has not seen the latest 
 
 
 def readiness(obj: ObjectLike) -> Readiness:
-    """Return whether an object is ready, by the rules of kstatus. A field of the wrong type counts as absent.
+    """Return whether an object is ready, by the rules of kstatus, the status library of Flux and Helm.
+
+    A field of the wrong type counts as absent.
 
     An object is in progress while it is being deleted, or while ``status.observedGeneration`` is out of date. Built-in
     kinds have their own rules. Other kinds are judged by the conditions ``Reconciling``, ``Stalled`` and ``Ready``. An
@@ -54,7 +56,7 @@ def readiness(obj: ObjectLike) -> Readiness:
 
     - A Job is ready when it is complete, not when it has started.
     - A Pod that cannot be scheduled stays in progress and never times out, because no rule depends on the time.
-    - A Pod in the phase ``Failed`` has failed.
+    - A Pod in the phase ``Failed`` gets the state "Failed".
     - A StatefulSet with the strategy ``OnDelete`` is ready when its replicas are ready, whatever their revision.
     - A ReplicationController is judged like a ReplicaSet.
     - An APIService needs the condition ``Available``.
@@ -152,7 +154,8 @@ def _advice_on_outdated_pod(obj: Fields, status: Fields, partition: int) -> str:
     would repair that pod (https://github.com/kubernetes/kubernetes/issues/67250).
 
     A revision is "withdrawn" if it is neither the current revision nor the update revision. The counts in the status do
-    not distinguish a pod of a withdrawn revision from a terminating pod, so the advice is worded as a condition.
+    not distinguish a pod of a withdrawn revision from a terminating pod. We therefore cannot be sure that a pod is
+    outdated, and the advice begins with "if".
     """
     spec = _part(obj, "spec")
     pods, current, updated = (_number(status, name) for name in ("replicas", "currentReplicas", "updatedReplicas"))
@@ -168,7 +171,8 @@ def _advice_on_outdated_pod(obj: Fields, status: Fields, partition: int) -> str:
         return ""
     pod = "a pod"
     if pods == 1 or (withdrawn > 0 and unready == 1):
-        # A rolling update starts at the highest ordinal, so the blocking pod is just above the pods not yet updated.
+        # A rolling update goes from the highest ordinal down. The `current` lowest ordinals are not updated yet, so the
+        # blocking pod has the next higher ordinal.
         ordinal = _number(_part(spec, "ordinals"), "start") + min(current, pods - 1)
         pod = f"pod {_text(_part(obj, 'metadata'), 'name')}-{ordinal}"
     return (
@@ -213,7 +217,7 @@ def _pod(obj: Fields, status: Fields) -> Readiness:
         name, reason = _text(container, "name"), _part(_part(container, "state"), "waiting").get("reason")
         if reason == "CrashLoopBackOff":
             return Readiness("Failed" if phase == "Running" else "InProgress", f"container {name} keeps crashing")
-        if reason in ("ErrImagePull", "ImagePullBackOff"):  # the kubelet alternates between them
+        if reason in ("ErrImagePull", "ImagePullBackOff"):  # one message, as the kubelet alternates between the two
             return _in_progress(f"the image of container {name} cannot be pulled")
     if _condition(status, "PodScheduled").get("reason") == "Unschedulable":
         return _in_progress("it cannot be scheduled on any node")

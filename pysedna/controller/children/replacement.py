@@ -1,7 +1,7 @@
 """Describes the effect of replacing a child whose manifest changes an immutable field. This module does no I/O.
 
-Replacing a child never deletes data. If deleting a child of some kind would delete the data that it holds, children of
-that kind are not replaced.
+To replace a child means to delete it and create it again. That must never delete data, so kinds that hold data, such as
+PersistentVolumeClaims, are not replaced.
 """
 
 from __future__ import annotations
@@ -20,8 +20,8 @@ class Replacement(NamedTuple):
         child must not be replaced
     :param message: describes the effect to the user, such as "its pods are replaced"; empty for "recreated"
     :param propagation: the policy with which the old child is deleted
-    :param in_vain: the reason why a replacement would not help, if any. The error message then does not recommend
-        ``replace=True``
+    :param in_vain: the reason why a replacement would not achieve the change, or "" if it would. If there is a reason,
+        the error about the immutable field does not recommend ``replace=True``
     """
 
     outcome: Literal["recreated", "pods adopted", "pods replaced", "blocked"]
@@ -31,7 +31,7 @@ class Replacement(NamedTuple):
 
 
 def replacement(stored: Object) -> Replacement:
-    """Return what happens if a child of an ordinary kind has to be replaced."""
+    """Return what happens if `stored` is deleted and created again, for a kind without special `KindRules`."""
     if ChildId.of(stored)[:2] in DATA:
         return Replacement("blocked", "deleting it would delete the data that it holds")
     if "template" in (stored.get("spec") or {}):  # the new workload must not start before the old pods are gone

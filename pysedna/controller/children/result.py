@@ -64,14 +64,15 @@ class Children:
     """The result of `Context.apply_children`: the children as they are stored, with their status.
 
     ``children[Deployment]`` returns the only child of a kind. ``children[Deployment, "web"]`` selects a child by its
-    name or by "namespace/name". Both raise KeyError unless exactly one child matches. A child may not exist until its
-    stage is applied, so use `get`, which returns None for a missing child. Iteration yields `informers.Object` values,
-    in the order in which the children were passed.
+    name or by "namespace/name". Both raise KeyError unless exactly one child matches. A child of a later stage might
+    not exist yet. For such a child, use `get`, which returns None if the child is missing. Iteration yields
+    `informers.Object` values, in the order in which the children were passed.
 
     :param outcomes: one outcome for each desired child
-    :param failed_writes: the writes and deletions that have failed. With ``check=False``, read them from the attribute
-        of the same name
-    :param dry_run: makes `ready` true, so that a reconcile function that checks `ready` goes on to its later children
+    :param failed_writes: the writes and deletions that have failed. If you called `Context.apply_children` with
+        ``check=False``, read them from the attribute `failed_writes`
+    :param dry_run: if True, `ready` is always true. A reconcile function that waits for `ready` then goes on to declare
+        its remaining children
     """
 
     def __init__(

@@ -47,7 +47,11 @@ class Stored(NamedTuple):
 
 
 def retention(child: ChildId, owns: Owns, annotations: Mapping[str, str]) -> Retention:
-    """Return when a child is deleted. Its annotations override `owns`, which overrides the default for its kind."""
+    """Return when a child is deleted.
+
+    The child's annotations take precedence over the options in `owns`, and those options take precedence over the
+    default for the child's kind.
+    """
     if KEEP in annotations:
         keep = annotations[KEEP] != "false"
     elif annotations.get(_HELM_POLICY, "").strip().lower() == "keep":
@@ -62,12 +66,12 @@ def retention(child: ChildId, owns: Owns, annotations: Mapping[str, str]) -> Ret
 
 
 def keep_namespaces(stages: list[list[Desired]], stored: Callable[[], Iterable[Stored]]) -> list[list[Desired]]:
-    """Add the keep annotation to each desired Namespace that contains a child that is to be kept.
+    """Add the annotation pysedna.io/keep to each desired Namespace that contains a child that must never be deleted.
 
-    Deleting the Namespace would delete everything in it, including that child.
+    Without the annotation, we might delete the Namespace, which would delete everything in it, including that child.
 
-    :param stored: returns the existing children. They count too, because a user may have added the keep annotation by
-        hand, and because a kept child may no longer be desired
+    :param stored: returns the existing children, which are checked in addition to the desired children. A user may have
+        added the annotation to an existing child by hand, and a child that must be kept might no longer be desired
     """
     children = [child for stage in stages for child in stage]
     if not any(child.id[:2] == _NAMESPACE for child in children):
@@ -95,12 +99,12 @@ def deletes_claims(child: Object) -> bool:
     if (child.api_version, child.kind) != ("apps/v1", "StatefulSet"):
         return False
     if "spec" not in child:
-        return True  # the cache has only its metadata, so assume the worst
+        return True  # the cache has only the StatefulSet's metadata, so assume that the claims would be deleted
     return bool(child["spec"].get("persistentVolumeClaimRetentionPolicy", {}).get("whenDeleted") == "Delete")
 
 
 def is_deletable(child: Object, owner: Owner) -> bool:
-    """Return whether `child` certainly belongs to `owner`, and no user has released it by removing our label."""
+    """Return whether `child` certainly belongs to `owner`, and no user has detached it by removing our label."""
     if not owner.adopt and child.labels.get(tracking.CONTROLLER) != owner.reconciler:
         return False
     relation = tracking.relation(child, owner)
@@ -109,7 +113,7 @@ def is_deletable(child: Object, owner: Owner) -> bool:
 
 
 def prunable(owner: Owner, surplus: Iterable[Stored], others: Iterable[Stored]) -> tuple[list[Stored], list[Stored]]:
-    """Split the children that are no longer desired into a list to delete and a list to report as left behind.
+    """Split the children that are no longer desired into those to delete, and those to keep and report to the user.
 
     :param others: the children that stay. A Namespace that contains one of these children is not deleted
     """
@@ -129,10 +133,12 @@ def prunable(owner: Owner, surplus: Iterable[Stored], others: Iterable[Stored]) 
 def deletable_now(obsolete: Iterable[Stored], unwritten: Sequence[Outcome], *, only_obstacles: bool) -> list[Stored]:
     """Return the obsolete children that can be deleted even though some desired children could not be written.
 
-    An obsolete child is kept while its replacement is missing, or while a child that could not be updated still uses
-    it. There is one exception. A desired child may have been rejected because a resource such as a node port or a quota
-    is occupied. An obsolete child of the same kind may be holding that resource, and then waiting would never end. So
-    the obsolete children of that kind are deleted.
+    An obsolete child is one that is no longer desired. It is kept while a desired child that may be its replacement is
+    missing, or while a child that could not be updated still refers to it.
+
+    There is one exception. A desired child may have been rejected because a resource such as a node port or a quota is
+    occupied. An obsolete child of the same kind may be holding that resource, and then waiting would never end. So the
+    obsolete children of that kind are deleted.
 
     :param unwritten: the desired children that have an error, or that are waiting to be written
     """
@@ -154,12 +160,12 @@ def _is_taken(error: Exception | None) -> bool:
 def to_finalize(owner: Owner, children: Sequence[Stored], *, has_opted_out: bool = False) -> list[Stored]:
     """Return the children that our finalizer must delete before `owner` is gone.
 
-    These are the children outside the owner's namespace. If there are any, or if a child is a CRD, the result also
-    includes the workloads and custom objects, so that they are deleted in the right order. The garbage collector
-    deletes all other children.
+    The result has the children outside the owner's namespace. If there are such children, or if any child is a CRD, the
+    result also includes the workloads and custom objects, so that they are deleted in the right order. The garbage
+    collector deletes all other children.
 
-    :param has_opted_out: whether the owner had opted out before we saw its deletion. If so, a child outside the owner's
-        namespace is deleted only if the opt-out would have pruned it
+    :param has_opted_out: whether the owner had opted out of being managed before we saw its deletion. If so, a child
+        outside the owner's namespace is deleted only if it would have been pruned because of the opt-out
     """
     ours = [child for child in children if is_deletable(child.obj, owner)]
     occupied = {child.obj.namespace for child in ours if child.retention is Retention.KEEP}
@@ -176,11 +182,11 @@ def to_finalize(owner: Owner, children: Sequence[Stored], *, has_opted_out: bool
 
 
 def deletion_order(children: Iterable[Stored], defined: Collection[tuple[str, str]]) -> list[list[Stored]]:
-    """Return the waves in which `children` are deleted.
+    """Return `children` in the order of deletion, grouped into waves whose children are deleted concurrently.
 
     :param defined: the kinds whose CRD is a child of the owner. Objects of these kinds are deleted in a separate wave,
-        after the webhooks and before the workloads. The controller that removes their finalizers is probably one of
-        those workloads
+        after the webhooks and before the workloads. They go before the workloads because the controller that removes
+        their finalizers is probably one of those workloads
     """
     children = [*children]
     custom = [child for child in children if child.id[:2] in defined]

@@ -1,8 +1,9 @@
 """Backoff per write, for a reconcile that continues after a write has failed. See `failures`.
 
-The controller's backoff delays the reconcile of the whole object, and any event cuts that backoff short. So a reconcile
-that reports a failure in a status could trigger its own retry at once. With the backoff in this module, only the failed
-write waits, and reconciles skip that write until it is due. The number of attempts then depends only on time.
+The controller's backoff delays the reconcile of the whole object, and any event cuts that backoff short. If a reconcile
+reports a failure by writing a status, the event for that write could therefore trigger the retry at once. With the
+backoff in this module, only the failed write waits, and reconciles skip that write until it is due. The number of
+attempts then depends only on time, not on events.
 """
 
 from __future__ import annotations
@@ -21,7 +22,9 @@ from pysedna.controller.loop.request_pool import RunAll, Task
 from workqueue import Clock
 
 FIRST_DELAY, LONGEST_DELAY = 1.0, 60.0
-_SLOW = 1.0  # seconds. If a write takes longer and fails temporarily, the remaining writes would probably time out too
+# If a write fails with a retriable error after more than this many seconds, the remaining writes are not tried, because
+# they would probably time out too.
+_SLOW = 1.0
 _RESET_AFTER = 3600.0  # seconds without a retry, after which a failure is forgotten
 
 Verb = Literal["create", "update", "delete"]
@@ -37,8 +40,8 @@ class FailedWrite:
     :param key: the key of the child
     :param error: why the write failed. If the error of a retry differs only in words that contain digits, such as a
         request id or a count, the earlier error is kept
-    :param persistent: whether the write has failed more than once, or whether this write or a write sent together
-        with it took more than a second to fail
+    :param persistent: True if the write has failed more than once. Also True if this write, or another write that was
+        sent together with it, took more than a second to fail
     """
 
     verb: Verb
@@ -102,7 +105,8 @@ class Retries:
         now = self._clock.now()
         for request in (*errors, *untried):
             before, error, (verb, child) = last[request], errors.get(request) or timeouts[0], request
-            # If only a request id or a count differs, keep the old error. A status that quotes it then stays the same.
+            # If only a request id or a count differs, keep the old error, so that a status that quotes the error does
+            # not change with every retry.
             if before.write is not None and _error_fingerprint(before.write.error) == _error_fingerprint(error):
                 error = before.write.error
             delay = min(2 * before.delay, LONGEST_DELAY) or FIRST_DELAY
@@ -125,7 +129,7 @@ class Retries:
         return max(0.0, self._last(owner, request).due - self._clock.now())
 
     def end_backoff(self, request: Request) -> None:
-        """Allow a failed write to be retried at once. It is still sent after the writes that have waited longer."""
+        """Allow a failed write to be retried at once. Writes that have waited longer are still sent before it."""
         if (last := self._failures.get(request)) is not None:
             self._failures[request] = _Failure(tried=last.tried, due=self._clock.now(), generation=last.generation)
 
@@ -143,6 +147,6 @@ class Retries:
 def _error_fingerprint(error: Exception) -> list[str]:
     """Return the type of `error` and the words of its message that contain no digits.
 
-    This has to run in linear time, because the server may quote a whole spec in a message.
+    This function has to run in linear time, because a message can be very long if the server quotes a whole spec.
     """
     return [type(error).__name__, *(word for word in str(error).split() if not re.search(r"\d", word))]

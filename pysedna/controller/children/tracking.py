@@ -2,8 +2,8 @@
 
 Tracking labels and annotations get copied to other objects: by a backup, by ``kubectl get -o yaml``, and by controllers
 that pass annotations on to an object of another kind. To detect such copies, the annotation `WRITTEN_FOR` names the
-object that we wrote them on. The annotations allow us to delete an object only if they were written for that very
-object and contain the uid of the owner.
+object on which we originally wrote the annotations. The annotations allow us to delete an object only if `WRITTEN_FOR`
+names that very object and `OWNER_UID` has the uid of the owner.
 
 This module does no I/O.
 """
@@ -26,16 +26,19 @@ OWNER = "pysedna.io/owner"  # the owner's key; an annotation, because "namespace
 OWNER_UID = "pysedna.io/owner-uid"
 WRITTEN_FOR = "pysedna.io/written-for"
 DIGEST = "pysedna.io/digest"
-PARTS = "pysedna.io/part-digests"  # see `changes`
-# The full names of the annotations `COMPLETED`, `SECRETS` and `REPLACING` end with the name of a reconciler.
-COMPLETED = "completed.pysedna.io/"  # the prefix of an annotation of the owner, see `kinds.job`
-PROPAGATION = "pysedna.io/deletion"  # an annotation of the owner, see `propagation`
+PARTS = "pysedna.io/part-digests"  # the digests of the individual fields of the last applied manifest, see `changes`
+# `COMPLETED`, `SECRETS` and `REPLACING` are prefixes. The name of a reconciler is appended to form an annotation name.
+COMPLETED = "completed.pysedna.io/"  # on the owner: its completed Jobs, see `kinds.job`
+PROPAGATION = "pysedna.io/deletion"  # on the owner: its deletion policy, see `propagation`
 PAUSED = "pysedna.io/paused"  # set by users, see `pause`. It is in `_TRACKING` so that it is never copied to a child
-SECRETS = "secrets.pysedna.io/"  # the prefix of an annotation of the owner, see `kinds.secret`
-REPLACING = "replacing.pysedna.io/"  # the prefix of an owner annotation, see `kinds.stateful_set.succession`
-HELD_FOR = "pysedna.io/held-for"  # a label of a pod, see `kinds.stateful_set.pods`
-WHEN_DELETED = "pysedna.io/when-deleted"  # an annotation of a StatefulSet, see `kinds.stateful_set.succession`
-REQUESTED_SIZE = "pysedna.io/requested-size"  # a PersistentVolumeClaim annotation, see `kinds.stateful_set.claims`
+SECRETS = "secrets.pysedna.io/"  # on the owner: the uids of its generated Secrets, see `kinds.secret`
+# On the owner: the StatefulSets that are being replaced, see `kinds.stateful_set.succession`.
+REPLACING = "replacing.pysedna.io/"
+HELD_FOR = "pysedna.io/held-for"  # a label of a pod whose StatefulSet is being replaced, see `kinds.stateful_set.pods`
+# On a StatefulSet: its original whenDeleted policy during a replacement, see `kinds.stateful_set.succession`.
+WHEN_DELETED = "pysedna.io/when-deleted"
+# On a PersistentVolumeClaim: the size that we last requested, see `kinds.stateful_set.claims`.
+REQUESTED_SIZE = "pysedna.io/requested-size"
 _TRACKING = (
     CONTROLLER,
     OWNER,
@@ -106,12 +109,15 @@ class Owner:
 
 
 class Relation(enum.Enum):
-    """How a stored object relates to an owner. Unless it is `FOREIGN`, a desired object can become a child."""
+    """How a stored object relates to an owner.
+
+    If the object has the name of a desired child, it can become that child in every relation except `FOREIGN`.
+    """
 
     OWN = "own"  # our child, which we may update and delete
     RESTORED = "restored"  # its annotations have the owner's name, but not the owner's uid
     HANDED_OVER = "handed over"  # has a reference to the owner, but no tracking annotations
-    FREE = "free"  # may be adopted, but is not listed as a child until then
+    FREE = "free"  # may be adopted; `Context.children` does not list it before the adoption
     RELOCATED = "relocated"  # its annotations name an owner in another namespace; may be adopted if that owner is gone
     FOREIGN = "foreign"
 
@@ -139,12 +145,14 @@ def relation(child: Object, owner: Owner) -> Relation:
     anything else                                             FOREIGN      an object with the same name
     ========================================================  ===========  =======================================
 
-    A reference counts only if it is the controller reference, except with ``adopt=True``. "Matching names" means that
-    the annotations contain both the name of the owner and the name of the object.
+    An owner reference counts only if it is the controller reference. With ``adopt=True``, any owner reference counts.
+    "Matching names" means that the annotations contain both the name of the owner and the name of the object.
 
     If a whole namespace was restored under another name, the owner's key in the annotations is translated to the new
-    namespace, see `owner_key`. If either the label or the annotation `CONTROLLER` names another reconciler, but not
-    both, the result is FREE instead of HANDED_OVER or RESTORED.
+    namespace, see `owner_key`.
+
+    `CONTROLLER` is both a label and an annotation. If only one of the two names another reconciler, the result is FREE
+    instead of HANDED_OVER or RESTORED.
     """
     annotations, controller = child.annotations, child.controller
     if controller is not None and controller.uid != owner.obj.uid:
@@ -173,14 +181,14 @@ def relation(child: Object, owner: Owner) -> Relation:
 def other_reconciler_of(child: Object, owner: Owner) -> str | None:
     """Return the name of another reconciler that manages `child`, or None.
 
-    The label and the annotation `CONTROLLER` must agree. If one of them was edited, the result is None.
+    The label `CONTROLLER` and the annotation of the same name must agree. If they differ, the result is None.
     """
     name = child.labels.get(CONTROLLER)
     return name if name != owner.reconciler and name == child.annotations.get(CONTROLLER) else None
 
 
 def owner_key(child: Object) -> ObjectKey | None:
-    """Return the key of the owner that the tracking annotations of `child` name, or None.
+    """Return the owner's key according to the tracking annotations of `child`, or None.
 
     If the owner and the child were restored into another namespace, the key has the new namespace.
     """
@@ -245,7 +253,10 @@ def _is_tracking(name: str) -> bool:
 
 
 def _written_for(child: Object, annotations: Mapping[str, str]) -> ObjectKey | None:
-    """Return the key of the object that the tracking annotations were written for, or None if it is of another kind."""
+    """Return the key of the object on which the tracking annotations of `child` were originally written.
+
+    Return None if that object is of another kind than `child`.
+    """
     if (mark := annotations.get(WRITTEN_FOR)) is None:
         return child.key
     if mark == ChildId.of(child).mark:

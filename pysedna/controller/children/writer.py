@@ -37,7 +37,8 @@ from pysedna.controller.errors import Cancelled, OwnershipConflict, TemporaryErr
 from pysedna.controller.loop.caches import get_live
 
 _WRITES = 8  # the maximum number of writes in a row for one child, including the writes that get a conflict
-# The requeue delay after a child has changed during the reconcile. We requeue because a predicate may drop the event.
+# Seconds until the next reconcile, if a write was postponed because the child changed during the reconcile. We cannot
+# rely on the event of that change to trigger the reconcile, because a predicate may drop the event.
 _SEEN_SECONDS = 1.0
 
 
@@ -55,7 +56,10 @@ class ChildWriter:
         self._has_work_left = False
 
     def needs_another_reconcile(self) -> bool:
-        """Return whether a quiet write has changed an object that this reconcile has read, or has left work to do."""
+        """Return whether another reconcile has to be queued because we dropped the watch event of one of our writes.
+
+        That is the case if the write changed an object that this reconcile has read, or if it left more work to do.
+        """
         return self._has_work_left or any(
             self._owner.attempt.reader.has_read(*child) for child in self._written_quietly
         )
@@ -89,14 +93,15 @@ class ChildWriter:
             except (AlreadyExistsError, ConflictError, NotFoundError) as error:
                 if isinstance(error, NotFoundError) and outcome.stored is None:
                     raise  # the child's namespace does not exist
-                if desired.edit:  # the edit was made to an older version, so the function has to decide again
+                if desired.edit:  # the reconcile function edited an outdated version, so it has to run again
                     raise Cancelled(f"{desired.id} has changed since the reconcile read it") from error
-                # Another controller may change the child so often that our repairs always get a conflict. Count these
-                # failed repairs too, or we would never throttle them.
+                # Another controller may change the child so often that every write to repair the drift gets a conflict.
+                # Count these failed writes too, or we would never throttle them.
                 if write.verb == "restored":
                     self._count(desired.id, write)
                 was_missing, outcome.stored = outcome.stored is None, get_live(resource, desired.id.key)
-                # If the child really does not exist, our cache was right, and admission has rejected the creation.
+                # If the child really does not exist, the error did not come from a stale cache. Admission has rejected
+                # the creation, and trying again would not help.
                 if was_missing and outcome.stored is None and not plan.is_race_for_quota(error):
                     raise
                 continue
@@ -105,7 +110,8 @@ class ChildWriter:
                 and outcome.stored is not None
                 and before.resource_version == outcome.stored.resource_version
             ):
-                # The write changed nothing, because the server stores our value in another form. Do not throttle it.
+                # The write changed nothing, because the server stores our value in another form. Do not count such a
+                # write towards throttling.
                 self._memory.fights.rest(desired.id)
             else:
                 if first:
@@ -115,7 +121,8 @@ class ChildWriter:
                     is_plain = before is None and plan.is_stored_as_sent(desired, sent.body, outcome.stored)
                     if not is_plain and _has_work_left(desired, outcome.stored, rules):
                         self._has_work_left = True
-            # If an apply leaves no managedFields, the plan would ask for the same apply forever. Stop here.
+            # If the child has no managedFields even after an apply, `plan` would ask for the same apply forever. So
+            # stop in that case too.
             if sent.last or (sent.method == "apply" and not _has_managers(outcome.stored)):
                 return
             first = False
@@ -137,8 +144,8 @@ class ChildWriter:
         try:
             return write, self._client.send(desired.kind, desired.id, write, quietly=quietly and write.last)
         except RequestError as error:
-            # A creation that timed out may still succeed, even after the owner is gone. The garbage collector will not
-            # delete a child without an owner reference, so remember to look for this child later.
+            # A creation that timed out may still succeed, even after the owner is gone. This child cannot have an owner
+            # reference, so the garbage collector would not delete it. Remember to look for the child later.
             if (
                 error.maybe_applied
                 and stored is None
@@ -172,13 +179,14 @@ class ChildWriter:
         """Postpone the write if the child has appeared or changed since the reconcile function was called."""
         if (stored.uid, stored.generation) in self.seen or self._owner.attempt.dry_run:
             return
-        # If the cache does not select the child, no later reconcile would see it either, so postponing would not help.
+        # If the cache's selectors exclude the child, a later reconcile would not have seen the child in advance either,
+        # so postponing would not help.
         if self._engine.kinds[stored.api_version, stored.kind].cache.selects(stored):
             self._owner.delays.append(_SEEN_SECONDS)
             raise Postponed("it has changed during the reconcile, so the next reconcile applies its manifest")
 
     def _check_takeover(self, child: Object, relation: Relation) -> None:
-        """Check with live reads that the owner may take over `child`, and raise if it may not."""
+        """Check with live reads that the owner is allowed to take over `child`, and raise otherwise."""
         self._owner.check_alive()
         if relation is Relation.RELOCATED:
             with suppress(ForbiddenError, ScopeError):
@@ -194,8 +202,8 @@ class ChildWriter:
 def _has_work_left(desired: Desired, written: Object | None, rules: KindRules) -> bool:
     """Return whether the written child needs another write, or has to be reported in the owner's status.
 
-    For example, admission may have changed the child. Or the update may have removed a keep annotation, so that the
-    child now needs an owner reference.
+    For example, admission may have changed the child. Or the update may have removed the annotation pysedna.io/keep, so
+    that the child now needs an owner reference.
     """
     if written is None or is_paused(written):
         return True

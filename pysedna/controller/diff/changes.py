@@ -35,7 +35,8 @@ class FieldChange:
 class Change:
     """What would happen to one object.
 
-    :param action: what would be done to the object. With "rejected" and "held", the object stays unchanged
+    :param action: what would be done to the object. The object stays unchanged with "rejected" (the write fails) and
+        with "held" (the operator postpones the write)
     :param reason: why the object stays unchanged, or why the change has the listed `effects`
     """
 
@@ -51,7 +52,10 @@ class Change:
 def change_of(
     child: ChildId, entry: RecordedObject, redact: Redact, dependents: Dependents = NO_DEPENDENTS
 ) -> Change | None:
-    """Return the change in `entry`, or None if only the status or our tracking labels and annotations would change."""
+    """Return the change from `entry.before` to `entry.after`.
+
+    Return None if only the status or our tracking labels and annotations would change.
+    """
     found = effects(child, entry, dependents)
     change = Change("change", child.kind, *child.key, tuple(found), reason="; ".join(filter(None, found.values())))
     if entry.after is None:
@@ -61,19 +65,20 @@ def change_of(
     if entry.before is None:
         return replace(change, action="create", name=_stable_name(entry.after["metadata"]))
     if entry.is_deleted:
-        # The replacement's message says that the PersistentVolumeClaims are kept. Use it only if there is no other
-        # reason, because that reason may be a scale-down that deletes some of the claims.
+        # The standard message for a replacement says that the PersistentVolumeClaims are kept. If the change already
+        # has a reason, keep that reason instead, because it may report a scale-down that deletes some of the claims.
         has_message = entry.propagation == "Orphan" and not change.reason
         return replace(change, action="replace", reason=replacement_of(entry).message if has_message else change.reason)
     return change if change.fields else None
 
 
 def rejection_of(child: ChildId, entry: RecordedObject | None, reason: str, redact: Redact) -> Change:
-    """Return the change for a write that was rejected. If the write was sent, `entry` holds its manifest."""
+    """Return the change for a rejected write. If the write reached the server, `entry.after` holds its manifest."""
     found: Iterator[FieldChange] = iter(())
     if entry is not None and entry.before is not None and entry.after is not None:
         found = differences(_visible(child, entry.before, is_new=True), _visible(child, entry.after, is_new=True))
-    # Skip the fields that the manifest lacks. It has no server defaults, so defaulted fields would look removed.
+    # Skip the fields that the manifest lacks. The server has not added its defaults to a rejected manifest, so every
+    # defaulted field would look as if it were removed.
     fields = tuple(_hide(child, each, redact) for each in found if each.new is not None)
     return Change("rejected", child.kind, *child.key, fields=fields, reason=redact(reason))
 
@@ -138,7 +143,7 @@ def _stable_name(metadata: Json) -> str:
 
 
 def _hide(child: ChildId, field: FieldChange, redact: Redact) -> FieldChange:
-    # Some tools copy a whole Secret into one of its annotations.
+    # Hide the annotations of a Secret as well as its data, because some tools copy the whole Secret into an annotation.
     is_secret = child[:2] == ("", "Secret") and field.path.startswith(("data", "stringData", "metadata.annotations"))
 
     def hide(value: Any) -> Any:

@@ -1,8 +1,9 @@
 """`Decoy`: a fake API server. The environment of subprocesses points to it instead of the real API server.
 
 We cannot see the connections of another process, but kubectl, helm and the client libraries all find their cluster
-through the same environment variables. The decoy has no credentials and forwards nothing. It only reports each request,
-so that an object counts as not previewed even if the reconcile function ignores the program's exit code.
+through the same environment variables. The decoy has no credentials and forwards nothing. It only reports each request.
+The object that is being reconciled then counts as "not previewed", even if the reconcile function ignores the failure
+of the subprocess.
 """
 
 from __future__ import annotations

@@ -12,7 +12,9 @@ _CLAIM = ("v1", "PersistentVolumeClaim")
 
 
 def read_dependents(client: Client, child: ChildId, entry: RecordedObject) -> Dependents:
-    """Return the pods and claims that `effects` needs for the change in `entry`. Most changes need no request.
+    """Return the pods and claims that are needed to predict the effects of the change in `entry`.
+
+    For most changes, neither is needed, and no request is sent.
 
     :raises InformersError: the pods or claims cannot be listed
     """

@@ -29,8 +29,8 @@ from pysedna.controller.diff.recording import NEW_VERSION, RecordedObject, Recor
 from pysedna.controller.helpers.changes import merge_patch, rebase
 from pysedna.controller.loop.seen_secrets import SECRET
 
-# The subresources that a preview may read and write. The others are rejected. Some of them, such as proxy, can act on a
-# pod or a node even with GET, and the rest are not known to honor a dry run.
+# The subresources that a preview is allowed to read and to write. Requests for any other subresource are rejected,
+# because it is either not known to honor a dry run or, like proxy, can act on a pod or a node even with GET.
 _READABLE, _WRITABLE = ("", "status", "scale", "log"), ("", "status", "scale", "eviction")
 _CONNECTS = frozenset({"attach", "exec", "portforward", "proxy"})
 _MERGE_PATCH = "application/merge-patch+json"
@@ -38,17 +38,17 @@ _DELETED = {"apiVersion": "v1", "kind": "Status", "status": "Success", "metadata
 
 
 class DryRun:
-    """Holds the recording of the reconcile that is running. The backends of all clients add to it."""
+    """Holds the `Recording` of the running reconcile, in which all clients collect the results of their dry runs."""
 
     def __init__(self) -> None:
         self.recording = Recording()
 
     def wrap(self, backend: Backend) -> Backend:
-        """Return a backend that stores nothing."""
+        """Return a wrapper around `backend` that turns each write into a dry run."""
         return DryRunBackend(backend, self)
 
     def reject(self, what: str) -> NoReturn:
-        """Record that the function attempted a forbidden action, and raise PermissionError.
+        """Record that the operator's code attempted a forbidden action, and raise PermissionError.
 
         :param what: the action, such as "run a command in a pod"
         """
@@ -125,7 +125,8 @@ class DryRunBackend:
         """Return the request in a form that stores nothing. Raise PermissionError if there is no such form."""
         if request.subresource not in (_WRITABLE if request.is_write else _READABLE):
             self._dry_run.reject(f"{request.verb} {request.resource} of {request.key}")
-        if request.method == "DELETE":  # the server ignores the query if a DELETE has its options in the body
+        # Put dryRun into the body of a DELETE, because the server ignores the query if the body has options.
+        if request.method == "DELETE":
             return replace(request, body=msgspec.json.encode(_body(request) | {"dryRun": ["All"]}))
         return replace(request, query={**request.query, "dryRun": "All"}) if request.is_write else request
 
@@ -178,7 +179,8 @@ class DryRunBackend:
             if request.key is not None:
                 recording.rejected[_id(request)] = RecordedObject(entry.before, body)
                 if isinstance(error, ConflictError) and not entry.is_new:
-                    recording.entries.pop(_id(request), None)  # the entry is out of date, and the caller starts over
+                    # After a conflict, our recorded state of the object is out of date, and the caller starts over.
+                    recording.entries.pop(_id(request), None)
             raise
         if entry.after is None:
             recording.entries[_id(request)] = entry
@@ -189,16 +191,16 @@ class DryRunBackend:
     def _create(self, request: Request, entry: RecordedObject, timeout: float | None) -> Json:
         """Return the object as the server would create it.
 
-        If the server cannot run the creation yet, for example because the CRD or Namespace exists only in the
-        recording, return the manifest without server defaults.
+        The server cannot always simulate the creation. For example, the object's CRD or Namespace may have been created
+        only by an earlier dry run, and so does not exist. In that case, return the manifest without server defaults.
         """
         body, recording = _body(request), self._dry_run.recording
         body["metadata"] = body.get("metadata", {}) | {"resourceVersion": ""}
         try:
             if entry.before is None:
                 return self._fetch(request, timeout)
-            # The object to be replaced still exists on the server, so send the dry run under another name. Avoid making
-            # a long name longer, because it might become invalid.
+            # The object to be replaced still exists on the server, so send the dry run under another name. Overwrite
+            # the end of the name instead of appending to it, because a longer name might exceed the length limit.
             name = entry.before["metadata"]["name"]
             alias = f"{name[:-8]}x{uuid.uuid4().hex[:7]}"
             renamed = _with_body(request, body | {"metadata": body["metadata"] | {"name": alias}})
@@ -208,8 +210,9 @@ class DryRunBackend:
             if recording.defined_resource(request.info.api_version, request.info.kind, "") is None:
                 raise
         except ApiError as error:
-            # Ignore the error for a replacement, because the old object may still hold a port or a quota. The code that
-            # replaces the child has already validated the new manifest before it deleted the old object.
+            # If the new object replaces a stored one, ignore the error. It may be caused by the old object, which still
+            # holds its ports and quota. An invalid manifest would have been found earlier, because the code that
+            # replaces a child validates the new manifest before it deletes the old object.
             if entry.before is None and not recording.would_resolve(error.message):
                 raise
         else:
@@ -221,9 +224,10 @@ class DryRunBackend:
         ours = fields.applied(after, manager) if request.verb == "apply" and entry.before else None
         if ours is None or ours == fields.applied(before, manager):
             return self._fetch(request, timeout)
-        # An earlier write in this reconcile changed managedFields, so that this apply removes or keeps certain fields.
-        # That write was a dry run, so the server still has the old managedFields. We therefore compute the apply
-        # locally, and send the result as a merge patch for the server to validate and to add defaults.
+        # The managedFields of an object decide which fields an apply removes, and an earlier write in this reconcile
+        # has changed them. That write was a dry run, so the server still has the old managedFields and would compute a
+        # wrong result. We therefore compute the apply locally, and send the result as a merge patch for the server to
+        # validate and to add defaults.
         patch = merge_patch(before, fields.after_apply(before, _body(request), ours, fields.of_others(after, manager)))
         request = replace(request, verb="patch", content_type=_MERGE_PATCH, query={"fieldManager": manager})
         return self._fetch(_with_body(request, patch), timeout)
@@ -232,7 +236,7 @@ class DryRunBackend:
         return None if request.key is None else self._dry_run.recording.entries.get(_id(request))
 
     def _stored(self, request: Request, timeout: float | None) -> Json | None:
-        if not request.name:  # a POST, which fails if the object exists
+        if not request.name:  # a POST needs no lookup, because the server rejects it if the object exists
             return None
         try:
             return self._fetch(Request("get", request.info, request.namespace, request.name), timeout)

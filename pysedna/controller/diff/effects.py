@@ -50,7 +50,7 @@ Effects = dict[Effect, str]
 
 @dataclass(frozen=True, slots=True)
 class Dependents:
-    """The metadata of the stored pods that a workload selects, and of the claims in its namespace."""
+    """The metadata of the stored pods that a workload selects, and of the PersistentVolumeClaims in its namespace."""
 
     pods: Sequence[Object] = ()
     claims: Sequence[Object] = ()
@@ -60,19 +60,19 @@ NO_DEPENDENTS = Dependents()
 
 
 def depends_on_pods(child: ChildId, entry: RecordedObject) -> bool:
-    """Return whether `effects` needs `Dependents.pods` for this change."""
+    """Return whether the function `effects` needs the workload's pods in order to judge the change in `entry`."""
     if entry.after is None or child[:2] not in _ROLLING:
         return False
     return entry.before is None or (child[:2] == STATEFUL_SET and _changes_spec(entry))
 
 
 def depends_on_claims(child: ChildId, entry: RecordedObject) -> bool:
-    """Return whether `effects` needs `Dependents.claims` for this change."""
+    """Return whether the function `effects` needs the PersistentVolumeClaims in order to judge the change."""
     return child[:2] == STATEFUL_SET and entry.is_deleted and entry.propagation != "Orphan"
 
 
 def effects(child: ChildId, entry: RecordedObject, dependents: Dependents = NO_DEPENDENTS) -> Effects:
-    """Return the effects of the change in `entry`."""
+    """Return what happens to pods and data when the object `child` changes from `entry.before` to `entry.after`."""
     if entry.is_deleted and (child[:2] in DATA or (child[:2] == ("", "Secret") and entry.after is None)):
         return dict.fromkeys([*[Effect.STOP] * (child.kind == "Namespace"), Effect.DELETE_DATA], "")
     if not runs_pods(child) or not _changes_spec(entry):
@@ -102,7 +102,7 @@ def unknown_consequences(child: ChildId, entry: RecordedObject, recording: Recor
 
 
 def replacement_of(entry: RecordedObject) -> Replacement:
-    """Return the consequences of replacing the stored object of `entry`."""
+    """Return the consequences of deleting the stored object `entry.before` and creating `entry.after` in its place."""
     stored = Object.from_dict(entry.before or {})
     return rules_for(*ChildId.of(stored)[:2]).replacement(stored, entry.after or {})
 
@@ -158,8 +158,9 @@ def _of_deletion(child: ChildId, entry: RecordedObject, dependents: Dependents) 
             result |= _of_scaling(child, new, {*_ordinals(old), *_by_ordinal(child, dependents.pods)})
     if not is_orphaning and _deletes_claims(old, "whenDeleted"):
         result[Effect.DELETE_DATA] = "its retention policy has whenDeleted: Delete"
-    # The claims may still be owned by the StatefulSet although its policy was changed to Retain. The controller removes
-    # the owner reference only from claims that have a pod, and it may not have done so yet.
+    # The PersistentVolumeClaims may still be owned by the StatefulSet although its policy was changed to Retain. The
+    # StatefulSet controller removes the owner reference only from claims that have a pod, and might not have done so
+    # yet.
     elif not is_orphaning and (owned := [each.name for each in dependents.claims if _is_owned(each, before)]):
         result[Effect.DELETE_DATA] = f"the garbage collector deletes the claims that it still owns: {_some(owned)}"
     elif old.get("volumeClaimTemplates") and Effect.DELETE_DATA not in result:
@@ -230,13 +231,15 @@ def _of_stateful_set(child: ChildId, before: Json, new: Json, pods: dict[int, Ob
     current_revision, update_revision = (str(status.get(name, "")) for name in ("currentRevision", "updateRevision"))
 
     def is_outdated(ordinal: int) -> bool:
-        # The status is out of date, so assume that a held-back pod is outdated. If the pod was not held back, it would
-        # restart because of an earlier change anyway.
+        # If the status is out of date, we cannot tell the pod's revision. Assume that the pod is outdated if a
+        # partition or OnDelete has held back its update so far. Any other outdated pod would restart even without our
+        # change.
         if not _is_observed(before):
             return not _is_released(old, ordinal)
         if (pod := pods.get(ordinal)) is not None and pod.deletion_timestamp is None:
             return bool(pod.labels.get("controller-revision-hash") != update_revision)
-        # The pod is about to be created. Below the partition, it gets the old revision.
+        # The pod is missing or terminating, and is about to be created again. If its ordinal is below the partition, it
+        # gets the old revision.
         return not _is_released(old, ordinal) and current_revision != update_revision
 
     running = {*_ordinals(old), *pods}
@@ -250,10 +253,11 @@ def _of_stateful_set(child: ChildId, before: Json, new: Json, pods: dict[int, Ob
 
 
 def _of_scaling(child: ChildId, new: Json, running: set[int]) -> Effects:
-    """Return what happens to the pods outside the new range of ordinals, and to their claims.
+    """Return what happens to the pods outside the new range of ordinals, and to their PersistentVolumeClaims.
 
-    The StatefulSet controller deletes a claim by making the claim's pod its owner. So the claims of replicas that are
-    already gone are kept, even if the policy changes to Delete. A pod that is still terminating does lose its claims.
+    To delete a claim, the StatefulSet controller makes the claim's pod its owner, which requires the pod to exist. So
+    the claims of replicas that are already gone are kept, even if the retention policy changes to Delete. A pod that is
+    still terminating does lose its claims.
     """
     removed = [f"{child.key.name}-{ordinal}" for ordinal in sorted(running) if ordinal not in _ordinals(new)]
     if removed and _deletes_claims(new, "whenScaled"):
@@ -262,7 +266,7 @@ def _of_scaling(child: ChildId, new: Json, running: set[int]) -> Effects:
 
 
 def _is_released(spec: Json, ordinal: int) -> bool:
-    """Return whether the StatefulSet controller updates the pod with this ordinal.
+    """Return whether the update strategy in `spec` lets the StatefulSet controller update the pod with this ordinal.
 
     The partition is counted from the StatefulSet's first ordinal, not from 0.
     """

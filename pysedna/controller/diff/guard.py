@@ -1,8 +1,8 @@
 """Keeps the operator's own code from changing anything while it is previewed.
 
 By default, the operator's code can neither open connections nor start programs. If the user allows side effects, it can
-do both, but it still cannot reach a cluster except through our clients. Connections to `ApiServers` are rejected, and
-subprocesses are directed to a `Decoy`.
+do both, but it still cannot reach a cluster except through pysedna's own clients. Other connections to an API server
+are rejected (see `ApiServers`), and subprocesses are directed to a fake API server (see `Decoy`).
 
 The guard prevents accidents, but it is not a sandbox. It relies on audit hooks, which do not see libraries written in
 C, or code that deliberately evades them.
@@ -48,8 +48,8 @@ def restrict_process(dry_run: DryRun, *, allow_side_effects: bool, kubeconfig: s
 
     The restriction cannot be undone, so it also covers threads that keep running after the preview.
 
-    The caller must send one request before it imports the operator. From that request, the guard learns the address
-    through which the cluster is reached.
+    The caller must send one request with a pysedna client before it imports the operator. From that request, the audit
+    hook learns the address through which the cluster is reached, and can then block other clients from using it.
 
     :param allow_side_effects: allow subprocesses, and connections to anything but an API server
     :param kubeconfig: the file that the user has chosen, if any
@@ -63,19 +63,24 @@ def restrict_process(dry_run: DryRun, *, allow_side_effects: bool, kubeconfig: s
 
 
 class _Guard:
-    """An audit hook. `decoy` is None unless side effects are allowed."""
+    """An audit hook that rejects forbidden connections and subprocesses.
+
+    `decoy` is the fake API server for subprocesses. It is None unless side effects are allowed.
+    """
 
     def __init__(self, dry_run: DryRun, servers: ApiServers, decoy: Decoy | None) -> None:
         self._dry_run, self._servers, self._decoy = dry_run, servers, decoy
 
     def audit(self, event: str, arguments: tuple[Any, ...]) -> None:
-        if event == "socket.getaddrinfo":  # the only event that shows the host name, which may have many IP addresses
+        # Check name lookups too. No other event shows the host name, and a host may have many IP addresses.
+        if event == "socket.getaddrinfo":
             self._check_address(*arguments[:2])
         elif event in _CONNECTIONS:
             self._check_connection(arguments[1])
         elif event in _PROGRAMS and not _is_in_client():
             self._check_program(*(None if index is None else arguments[index] for index in _PROGRAMS[event]))
-            if event.startswith("os.fork"):  # the guard still works in the child, but cannot report to this process
+            # This hook still works in a forked child, but the child cannot tell this process what it has done.
+            if event.startswith("os.fork"):
                 self._dry_run.recording.rejections.append("work in a forked process, which a preview cannot follow")
 
     def _check_address(self, host: object, port: object) -> None:
@@ -92,14 +97,15 @@ class _Guard:
             self._dry_run.reject(f"connect to {address} {WITHOUT_FLAG}")
 
     def _check_program(self, command: Any, environment: Mapping[Any, Any] | None) -> None:
-        # The arguments of a program are not shown, because they may contain a password.
+        # The error messages do not quote the program's arguments, because the arguments may contain a password.
         if self._decoy is None:
             self._dry_run.reject(f"start a subprocess {WITHOUT_FLAG}")
         words = [*map(os.fsdecode, command if isinstance(command, list | tuple) else [command or ""])]
         if any(map(_CHOOSES_CLUSTER.search, words)) or self._servers.are_named_in(words):
             self._dry_run.reject("start a subprocess whose arguments choose a cluster")
         if environment is None:
-            _export(self._decoy.environment)  # export again, in case the operator has overwritten them in os.environ
+            # Set the variables for the fake API server again, in case the operator has overwritten them in os.environ.
+            _export(self._decoy.environment)
         elif any(environment.get(name) != value for name, value in self._decoy.environment.items()):
             self._dry_run.reject("start a program with its own environment, other than through the module subprocess")
 

@@ -44,7 +44,8 @@ class RecordedObject:
     def update(self, result: Json) -> None:
         """Merge the result of a dry run into `after`.
 
-        The server computed the result from `before`, so the result lacks the changes of earlier dry runs.
+        The server computed `result` from the stored object (`before`), so `result` lacks the changes of earlier dry
+        runs.
         """
         previous = self.after
         self.after = result if self.is_new else rebase(self.before, result, previous)
@@ -61,8 +62,8 @@ class Recording:
     """The results of the dry runs, in the order in which they were sent.
 
     :param rejected: for each object, the last write that the server rejected, with the request's body as `after`
-    :param rejections: descriptions of the actions that the function attempted and that we blocked
-    :param subprocesses: the subprocesses that the function has started
+    :param rejections: descriptions of the actions that the operator's code attempted and that we blocked
+    :param subprocesses: the subprocesses that the operator's code has started
     """
 
     entries: dict[ChildId, RecordedObject] = field(default_factory=dict)
@@ -72,7 +73,10 @@ class Recording:
     secrets: SeenSecrets = field(default_factory=SeenSecrets)
 
     def correct_list(self, request: Request, page: Json) -> Json:
-        """Return a page of a list as it would be after the writes. All written objects appear on the first page."""
+        """Return a page of a list response as it would be if the dry runs had been stored.
+
+        All objects that the dry runs created or changed appear on the first page.
+        """
         kind = request.info.group, request.info.kind
         written = {child.key: entry.after for child, entry in [*self.entries.items()] if child[:2] == kind}
         items = [item for item in page.get("items") or () if Object.from_dict(item).key not in written]
@@ -86,7 +90,7 @@ class Recording:
         return page | {"items": sorted(items, key=lambda item: str(Object.from_dict(item).key))}
 
     def defined_resource(self, api_version: str, kind: str, plural: str) -> ResourceInfo | None:
-        """Return the resource with this kind or plural, if a recorded CRD defines it."""
+        """Return the resource with this kind or plural, if it is defined by a CRD that was written in a dry run."""
         for child, entry in [*self.entries.items()]:
             if child[:2] == CRD and entry.after and (defined := defined_kind(entry.after)):
                 spec = entry.after["spec"]
@@ -96,11 +100,11 @@ class Recording:
         return None
 
     def creates_definition(self, child: ChildId) -> bool:
-        """Return whether the CRD of the kind of `child` does not exist yet, and would be created."""
+        """Return whether the CRD for the kind of `child` is not stored yet, and has only been created in a dry run."""
         created = [entry.after for each, entry in [*self.entries.items()] if each[:2] == CRD and entry.before is None]
         return child[:2] in map(defined_kind, filter(None, created))
 
     def would_resolve(self, message: str) -> bool:
-        """Return whether an error is about a missing object, such as a Namespace, that a recorded write creates."""
+        """Return whether an error is about a missing object, such as a Namespace, that only a dry run has created."""
         created = [child for child, entry in [*self.entries.items()] if entry.before is None]
         return any(f'"{child.key.name}" not found' in message for child in created)

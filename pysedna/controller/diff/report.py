@@ -34,7 +34,8 @@ _HARM = (
 class Preview:
     """What the reconciles of an object would do.
 
-    :param error: why the object was not previewed. `changes` then holds the changes that were found before the error
+    :param error: why the preview may be incomplete, in which case the object is reported as "not previewed". `changes`
+        then holds the changes that were found before the error
     """
 
     kind: str
@@ -47,7 +48,7 @@ class Preview:
 
 @dataclass(frozen=True, slots=True)
 class Summary:
-    """The number of objects, and how many of them fall into each category.
+    """The total number of objects, and the number of objects with each kind of outcome, such as restarted pods.
 
     :param objects_losing_data: the kinds and keys of the objects counted in `delete_data`, such as "Shop default/books"
     """
@@ -73,7 +74,8 @@ def with_later_reconcile(first: Preview, later: Preview) -> Preview:
     """Return `first`, extended by the changes that only the `later` reconcile would make.
 
     The later reconcile sees the status that the first one produced. Because nothing has been stored, it also repeats
-    the changes of the first reconcile. Generated values may differ in the repetition, so values are not compared.
+    the changes of the first reconcile. A repeated change may have other generated values, so two changes count as the
+    same if they touch the same fields, whatever the values are.
     """
 
     def outline(change: Change) -> Change:
@@ -88,7 +90,7 @@ def with_later_reconcile(first: Preview, later: Preview) -> Preview:
 
 
 def summarize(previews: Sequence[Preview]) -> Summary:
-    """Count the objects."""
+    """Count the previewed objects, in total and by outcome."""
 
     def count(*words: str) -> int:
         return sum(not _words(each.changes).isdisjoint(words) for each in previews)
@@ -124,7 +126,10 @@ def by_harm(previews: Sequence[Preview]) -> list[Preview]:
 
 
 def group(previews: Sequence[Preview]) -> list[list[Preview]]:
-    """Group the previews that have changes or an error. Previews in a group differ only in name and namespace."""
+    """Group the previews that have changes or an error.
+
+    Two previews are in the same group if they are equal apart from the name and namespace of the reconciled object.
+    """
     groups: dict[tuple[str, str], list[Preview]] = {}
     for each in previews:
         if each.changes or each.error:

@@ -36,9 +36,12 @@ from pysedna.controller.tasks import ObjectTasks
 _SYNC_SECONDS = 120.0
 # The timeout of a reconcile. Without it, a function that waits for a dry-run write to take effect would never return.
 _RECONCILE_SECONDS = 60.0
-# When we stop waiting for a function that sends no requests, and therefore never notices its timeout.
+# Seconds after which we stop waiting for a reconcile function. A function that sends no requests never notices that
+# `_RECONCILE_SECONDS` have passed.
 _HANG_SECONDS = _RECONCILE_SECONDS + 5
-_FURTHER_RECONCILES = 3  # the limit on repeated reconciles, because a status with a timestamp never stops changing
+# How often an object is reconciled again because its status has changed. A limit is needed, because a status with a
+# timestamp never stops changing.
+_FURTHER_RECONCILES = 3
 _OPTED_OUT = "it has opted out (see manages=), so it is finalized and its children are pruned"
 _EVENTS = (("", "Event"), ("events.k8s.io", "Event"))
 
@@ -52,7 +55,7 @@ class Target:
     controllers: list[Controller]
 
     def matches(self, argument: str) -> bool:
-        """Return whether a command-line argument such as "shop/books" or "shops.example.com/books" is this object."""
+        """Return whether a command argument such as "shop/books" or "shops.example.com/books" names this object."""
         kind, _, name = argument.partition("/")
         names = {self.info.kind.lower(), self.info.plural, *self.info.short_names}
         return name == self.obj.name and kind.lower().removesuffix(f".{self.info.group}") in names
@@ -67,7 +70,7 @@ class _ClosedLifespans(dict[Any, Any]):
 
 
 class Runner:
-    """Previews the objects of `manager`, whose client must have the backend of `dry_run`."""
+    """Previews the objects that `manager` reconciles. The manager's client must be wrapped by `dry_run`."""
 
     def __init__(self, manager: Manager, dry_run: DryRun, *, lifespans: bool) -> None:
         self._manager, self._dry_run, self._runtime = manager, dry_run, manager.runtime
@@ -81,7 +84,8 @@ class Runner:
     def targets(self) -> Iterator[list[Target]]:
         """Fill the caches, and yield the objects to preview. Raises InformersError if a cache cannot be filled."""
         with self._runtime.opened(), self._manager.informers:
-            # The module or a lifespan may have read a Secret, and kept its values for all reconciles.
+            # The operator may have read a Secret at import or in a lifespan, and any reconcile may use the values. So
+            # we redact these values in every preview.
             self._known_secrets = {"stringData": {value: value for value in self._dry_run.recording.secrets.values()}}
             self._manager.informers.start()
             found: dict[str, Target] = {}
@@ -95,12 +99,15 @@ class Runner:
             yield sorted(found.values(), key=lambda target: (target.info.kind, target.obj.key))
 
     def start(self, source: str) -> Preview:
-        """Return what the import of `source`, its setup and its lifespans would do. Call this before `preview`."""
+        """Return the changes that the operator would make at startup. Call this method before `preview`.
+
+        Startup consists of importing the module `source`, calling its setup function, and entering its lifespans.
+        """
         recording = self._dry_run.recording
         return self._with_recording(Preview("Module", "", source), recording, recording.secrets.redactor())
 
     def preview(self, target: Target) -> Preview:
-        """Reconcile one object as a dry run. An exception from its functions becomes the `error` of the result.
+        """Reconcile one object as a dry run. An exception from a reconcile function becomes the `error` of the result.
 
         A function may record a step in the status, and act on it in its next reconcile. So if the status changes, the
         object is reconciled again with the new status, to see whether that leads to other changes.
@@ -119,7 +126,8 @@ class Runner:
     def other_names(self, targets: Sequence[Target]) -> list[str]:
         """Return the names of other reconcilers that appear in the tracking labels of the targets' children.
 
-        A target is skipped if any of its children is labelled with the name of one of this manager's controllers.
+        A child's tracking label holds the name of the reconciler that manages the child. A target is skipped if any of
+        its children is labelled with the name of one of this manager's controllers.
         """
         self._dry_run.recording = Recording()  # otherwise the lists would include children that were only previewed
         names: dict[str, set[str]] = {target.obj.uid: set() for target in targets}
@@ -128,7 +136,8 @@ class Runner:
             for cache in controller.caches[1:] if isinstance(controller.reconciler, ObjectReconciler) else ():
                 resource = self._manager.client.resource(cache.kind)
                 for namespace in cache.informer.namespaces or [None]:
-                    with suppress(ApiError, ValueError):  # the names only explain the preview, so some may be missing
+                    # Ignore errors. The names are only a hint for the user, so an incomplete list does no harm.
+                    with suppress(ApiError, ValueError):
                         for child in resource.iterate(
                             namespace=namespace, label_selector=tracking.CONTROLLER, metadata_only=True
                         ):
@@ -137,13 +146,16 @@ class Runner:
         return sorted({name for found in names.values() if found.isdisjoint(ours) for name in found})
 
     def _try(self, target: Target, status: Json | None) -> tuple[Preview, Json | None]:
-        """Reconcile an object once, with `status` if it is given. Return the preview, and `Trial.next_status`."""
+        """Reconcile an object once as a dry run, with `status` instead of its stored status if `status` is given.
+
+        Return the preview, and the new status if the reconcile has changed the status.
+        """
         recording = self._dry_run.recording = Recording()
         recording.secrets.add(SECRET, self._known_secrets)
         trial = Trial(target.obj, recording, status)
         errors = [self._run(trial, controller) for controller in target.controllers]
         result = Preview(target.info.kind, *target.obj.key, is_paused(target.obj), error=next(filter(None, errors), ""))
-        # Do not redact the names of children, even if a Secret contains one as a host name.
+        # Do not redact the names of children, even if a name is also the value of a Secret, such as a host name.
         public = {child.key.name for each in trial.children for child in each.outcomes}
         redact = recording.secrets.redactor(public=public)
         result = self._with_recording(result, recording, redact, ChildId.of(target.obj))
@@ -152,7 +164,7 @@ class Runner:
         return replace(result, changes=(*opt_out, *result.changes, *unwritten)), trial.next_status
 
     def _run(self, trial: Trial, controller: Controller) -> str:
-        """Call the function of one controller. Return why the object is not previewed, or "" if it is."""
+        """Call the reconcile function of one controller. Return why the preview may be incomplete, or else ""."""
         attempt = self._attempt(controller)
         try:
             error = _start(partial(trial.reconcile, controller, attempt)).exception(_HANG_SECONDS)
@@ -176,7 +188,8 @@ class Runner:
         self, preview: Preview, recording: Recording, redact: Redact, owner: ChildId | None = None
     ) -> Preview:
         """Return `preview` with the changes and blocked actions of `recording`. `owner` is the reconciled object."""
-        # Switch to an empty recording, so that the reads below return the pods as they are stored.
+        # The client applies the recorded dry runs to what it reads. Switch to an empty recording, so that the reads
+        # below return the pods as they are stored.
         self._dry_run.recording = Recording(secrets=recording.secrets)
         changes, error = [], f"it tried to {recording.rejections[0]}" if recording.rejections else preview.error
         for child, entry in [*recording.entries.items()]:
@@ -184,7 +197,7 @@ class Runner:
                 continue
             try:
                 dependents = read_dependents(self._manager.client, child, entry)
-            except (InformersError, ValueError) as failure:  # the selector of a new child may not have been validated
+            except (InformersError, ValueError) as failure:  # ValueError: a new child's selector might be invalid
                 dependents, error = NO_DEPENDENTS, error or f"cannot read the pods or claims of {child}: {failure}"
             if change := change_of(child, entry, redact, dependents):
                 changes.append(change)
@@ -210,7 +223,7 @@ def _reconciled_objects(controller: Controller) -> list[Object]:
 
     def is_managed(obj: Object) -> bool:
         if isinstance(handler := controller.reconciler, ObjectReconciler):
-            with suppress(Exception):  # the preview of the object will show this error
+            with suppress(Exception):  # on an error, include the object, so that its preview shows the error
                 return handler.spec.is_finalizing(obj) or handler.spec.is_managed(obj)
         return True
 
@@ -220,16 +233,16 @@ def _reconciled_objects(controller: Controller) -> list[Object]:
 
 
 def _is_shown(child: ChildId, entry: RecordedObject) -> bool:
-    """Return whether the preview shows this change.
+    """Return whether the preview shows the change in `entry`.
 
-    It omits Events, and pods that only get a temporary label while their StatefulSet is being replaced.
+    The preview omits Events. It also omits pods that only get a temporary label while their StatefulSet is replaced.
     """
     is_held = child.kind == "Pod" and tracking.HELD_FOR in (entry.after or {}).get("metadata", {}).get("labels", {})
     return child[:2] not in _EVENTS and not is_held
 
 
 def _start(function: Callable[[], object]) -> Future[object]:
-    """Call `function` on a daemon thread, so that neither it nor the threads that it starts delay our exit."""
+    """Call `function` on a daemon thread, so that neither the function nor its own threads delay the process's exit."""
     future: Future[object] = Future()
 
     def run() -> None:

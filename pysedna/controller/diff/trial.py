@@ -1,4 +1,4 @@
-"""`Trial`: reconciles one object once as a dry run, and checks whether the operator may do more than that shows."""
+"""`Trial`: reconciles one object once as a dry run, and checks whether a real reconcile might do more."""
 
 from __future__ import annotations
 
@@ -21,9 +21,9 @@ from pysedna.controller.reconciler.status_writer import status_of
 
 @dataclass(slots=True)
 class Trial:
-    """Calls the function of each controller of `obj`, and collects the resulting children and status.
+    """Calls the reconcile function of each controller of `obj`, and collects the resulting children and status.
 
-    :param recording: the recording in which the functions' writes are collected
+    :param recording: collects the results of the dry runs that the functions send
     :param given_status: the status that the functions see instead of the stored status
     """
 
@@ -36,9 +36,9 @@ class Trial:
     has_opted_out: bool = False
 
     def reconcile(self, controller: Controller, attempt: Attempt) -> None:
-        """Call the function of one controller, and let its exceptions propagate.
+        """Call the reconcile function of one controller, and let its exceptions propagate.
 
-        :raises ControllerError: the operator may do more than this dry run can show
+        :raises ControllerError: a real reconcile might do more than this dry run can show
         """
         handler, obj = controller.reconciler, self.obj
         attempt.seen_secrets.add(controller.kind, obj)
@@ -47,12 +47,15 @@ class Trial:
                 raise ControllerError("it is being deleted, and a dry run does not finalize")
         elif isinstance(handler, ObjectReconciler):
             self._reconcile_object(handler, attempt)
-        elif is_paused(obj):  # a plain controller's function checks the pause annotation itself, and would do nothing
+        elif is_paused(obj):
+            # A function that was added with `Manager.controller` checks the pause annotation itself, and would do
+            # nothing. So we cannot see what it will do after the pause.
             raise ControllerError(f"it is paused, and {controller.name} was not added with manager.reconciler")
         else:
             if inspect.isawaitable(result := handler(obj.key, attempt)):
                 attempt.run_coroutine(result, attempt)
-            # A plain controller's function reads the object itself, so we cannot call it again with the new status.
+            # A function that was added with `Manager.controller` reads the object itself, so we cannot call it again
+            # with the new status.
             before, after = self._written_status()
             if before != after:
                 raise ControllerError(f"{controller.name} changes the status, and may do more in its next reconcile")
@@ -83,20 +86,23 @@ class Trial:
 
 
 def _check_finished(children: ChildSet, *, owns_kinds: bool) -> None:
-    """Raise if the function has returned, but may do more in a real run than the dry run has shown."""
-    # With check=False, a failed deletion raises no exception and is not listed in `outcomes`. Raise its error here.
+    """Raise if the reconcile function has returned, but might do more in a real run than the dry run has shown."""
+    # If the function has called `apply_children` with check=False, a failed deletion raises no exception and is not
+    # listed in `outcomes`. Raise its error here.
     if errors := [error for error in children.failures.errors if not children.has_failed_with(error)]:
         raise errors[0]
     outcomes = children.outcomes.values()
-    # The operator leaves a terminating child alone, and creates it again later. The new child may have a different
-    # template for the same pods, which this dry run cannot show.
+    # The operator leaves a terminating child alone, and creates it again once it is gone. The new child might then
+    # adopt the old pods and restart them with a different template, which this dry run cannot show.
     if terminating := [each.id for each in outcomes if each.stored is not None and each.stored.deletion_timestamp]:
         raise ControllerError(f"{terminating[0]} is being deleted, and will be created again afterwards")
     if children.is_complete or not owns_kinds:
         return
     if not outcomes:
         raise ControllerError("the function returned before apply_children, so its children are unknown")
-    # `Children.ready` is true in a dry run, but the function may have looked at the status of a child instead.
+    # The function has not applied all children, perhaps because it waits for a child to become ready. `Children.ready`
+    # is always true in a dry run, but the function may have read the child's status itself. Name that child in the
+    # error.
     unchanged = [each for each in outcomes if each.stored is not None and each.stored.resource_version != NEW_VERSION]
     waiting = f", and may be waiting for {unready[0]}" if (unready := first_unready(unchanged)) else ""
     raise ControllerError(f"the function did not apply all children{waiting}")

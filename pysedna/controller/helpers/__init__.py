@@ -1,1 +1,1 @@
-"""Helpers for reconcile functions: owners, finalizers, conditions and pods."""
+"""Helpers for reconcile functions: owner references, finalizers, conditions and changes to objects."""

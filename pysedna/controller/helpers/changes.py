@@ -7,7 +7,7 @@ from typing import Any
 from informers import Json, Object
 from informers.objects import match_items
 
-_KEYS = ("type", "name", "id")  # the usual keys of lists in a status
+_KEYS = ("type", "name", "id")  # the fields that usually identify the items of a list in a status
 
 
 def content_of(obj: Object) -> Json:
@@ -18,8 +18,8 @@ def content_of(obj: Object) -> Json:
 def with_changes(stored: Any, before: Any, after: Any) -> Any:
     """Return `stored` with the changes that led from `before` to `after`.
 
-    `before` is `stored` after a round trip through a model class. Fields that the model does not know, or that it
-    serializes differently, keep their values from `stored`.
+    `before` is `stored` after a round trip through a model class. Fields that the model does not know, or that the
+    model serializes differently, keep their values from `stored`.
     """
     if stored == before == after:
         return stored

@@ -40,7 +40,7 @@ OperationResult = Literal["created", "updated", "unchanged"]
 def owner_reference(owner: ObjectLike, *, controller: bool = True, block_owner_deletion: bool = True) -> dict[str, Any]:
     """Return the entry for `metadata.ownerReferences` that makes an object a child of `owner`.
 
-    This function does not receive the child, so it cannot check that the child may have this owner. Prefer
+    This function does not receive the child, so it cannot check whether the child is allowed to have this owner. Prefer
     `Context.apply_children`, `create_or_update` or `set_controller_reference`.
 
     :param owner: an object that was read from the server or a cache
@@ -81,7 +81,7 @@ def set_controller_reference(child: ObjectLike, owner: ObjectLike, *, adopt: boo
     expect(fields.get("metadata") is not None, "child", "a model with metadata", child)
     _set_controller(fields, owner, adopt=adopt)
     model: Any = child
-    with suppress(AttributeError):  # the class is frozen, which the next check reports
+    with suppress(AttributeError):  # a frozen model cannot be changed; the check below then raises TypeError
         model.metadata = from_object(fields, type(model)).metadata
     is_set = any(reference.get("uid") == owner.uid for reference in _references(to_json(model)))
     expect(is_set, "child", "a model that can be changed, with a field for metadata.ownerReferences", child)
@@ -100,7 +100,7 @@ def _set_controller(child: Mapping[str, Any], owner: Object, *, adopt: bool) -> 
 
 
 def _check_owner(child: Mapping[str, Any], desired: Mapping[str, Any], *, adopt: bool) -> None:
-    """Raise OwnershipConflict unless `child` may get the owner reference `desired`."""
+    """Raise OwnershipConflict unless `child` is allowed to get the owner reference `desired`."""
     present, owner = _references(child), f"{desired.get('kind')} {desired.get('name')}"
     for other in present:
         if desired.get("controller") and other.get("controller") and not _is_same_owner(other, desired):
@@ -147,8 +147,8 @@ def create_or_update(
     If `resource` comes from `Context.client`, the object is read from the controller's cache if possible (see
     `Context.get`). If the cached object turns out to be stale, the object is read again from the server.
 
-    If you pass no `owner`, the ownership checks apply to the owner references in `desired` and to those that `mutate`
-    sets. Each of these references is checked against the existing object.
+    If you pass no `owner`, the owner references in `desired` and the references that `mutate` sets are checked instead.
+    None of them is allowed to replace the existing object's controller, or to add an owner unless `adopt` is True.
 
     >>> from pysedna.testing import FakeClient
     >>> maps = FakeClient().resource("v1", "ConfigMap")
@@ -294,8 +294,8 @@ def write_checked(resource: Resource, key: ObjectKey, known: Object | None, writ
 def _with_all_finalizers(obj: ObjectLike, finalizer: str) -> Object:
     """Validate the arguments of `add_finalizer` or `remove_finalizer`, and return `obj` as an `Object`.
 
-    The patch replaces the whole list of finalizers. So `obj` must have a resourceVersion and the complete list of that
-    version. Otherwise the patch would remove the finalizers of other controllers.
+    The patch that these functions send replaces the whole list of finalizers. So `obj` must have a resourceVersion and
+    all finalizers of that version. Otherwise the patch would remove the finalizers of other controllers.
     """
     if not finalizer:
         raise ValueError('finalizer: expected a name such as "example.com/cleanup", got ""')

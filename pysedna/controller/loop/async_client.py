@@ -62,7 +62,7 @@ class AsyncResource(Generic[ModelT]):
     results and errors as the methods of `informers.Resource`. Type checkers see the same signatures too.
 
     If a coroutine is cancelled, it ends without waiting for its request, so the server may still apply a write. The
-    next reconcile of the same key does not start until that request has returned.
+    next reconcile of the same key does not start until such a write request has returned.
 
     :param resource: the synchronous resource that sends the requests
     """
@@ -90,8 +90,8 @@ class AsyncResource(Generic[ModelT]):
         """
         if timeout is not None:
             return await self._wait_until(key, predicate, timeout)
-        # Wait in short steps. A cancelled call keeps its thread until the step ends, and the manager cannot stop
-        # before that thread is free.
+        # Without a timeout, wait in short steps. Cancelling this coroutine does not interrupt the thread that waits,
+        # and the manager cannot stop until that thread has finished its current step.
         while True:
             with suppress(Timeout):
                 return await self._wait_until(key, predicate, _WAIT_SECONDS)

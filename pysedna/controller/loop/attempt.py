@@ -59,7 +59,7 @@ class Attempt:
     :param caches: the controller's caches. If there are none, all reads go to the server
     :param run_all: sends requests that do not depend on each other
     :param run_coroutine: blocks until a coroutine has ended on the manager's event loop, and returns its result
-    :param lifespans: the value of each open lifespan
+    :param lifespans: the value that each function passed to `Manager.lifespan` has yielded
     """
 
     unguarded: Client
@@ -80,7 +80,10 @@ class Attempt:
 
     def __post_init__(self) -> None:
         self.resync_within = math.inf
-        """Seconds after which the key is reconciled again. Unlike `requeue_after`, an earlier reconcile cancels it."""
+        """Seconds after which the key is reconciled again.
+
+        Unlike with `requeue_after`, this timer is cancelled if the key is reconciled earlier for another reason.
+        """
         self._guard = Guard(self.clock, self.deadline, self.gate, self.log)
         self._writes = WritesInFlight()
         self.reader = CachedReader(self.caches, self.unguarded)
@@ -92,7 +95,10 @@ class Attempt:
         return self._client_with(self._guard)
 
     def client_for(self, seconds: float) -> Client:
-        """Return a client whose deadline is at least `seconds` away, so that a timed-out reconcile can be reported."""
+        """Return a client whose deadline is at least `seconds` away, even if the reconcile has run out of time.
+
+        With this client, the failure of a reconcile that has timed out can still be reported to the server.
+        """
         if self.deadline is None:
             return self.client
         return self._client_with(self._guard._replace(deadline=max(self.deadline, self.clock.now() + seconds)))
@@ -117,7 +123,8 @@ class Attempt:
     def check(self) -> None:
         """See `Context.check`.
 
-        Unlike this method, the client does not raise while the manager is stopping, so a reconcile can finish its work.
+        This method raises as soon as the manager begins to stop. The reconcile's client keeps working at that point, so
+        that a reconcile can finish its work.
         """
         if self.stop.is_set():
             raise Cancelled("the manager is stopping")

@@ -1,9 +1,10 @@
 """`Backlog`: holds back the keys of unchanged objects while a controller starts.
 
 When a controller starts, each watch delivers one initial event for every cached object, which takes seconds for large
-caches. If every key were reconciled at its first event, the initial event of each child would cause one more reconcile.
-But an object that was edited while the operator was down should not have to wait for all initial events. So urgent keys
-(those with priority 0 or higher) are queued at once, and the other keys after the last initial event.
+caches. If an object were reconciled as soon as its own event arrived, the initial event of each of its children would
+cause one more reconcile. On the other hand, an object that was edited while the operator was down should not have to
+wait for all initial events. So urgent keys (those with priority 0 or higher) are queued at once, and the other keys are
+queued after the last initial event.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from workqueue import WorkQueue
 
 
 class Backlog:
-    """Collects the keys of initial events. Thread-safe.
+    """Collects the keys of the initial events, which a watch delivers for the objects already cached. Thread-safe.
 
     All watches must be registered before any key is reconciled.
     """
@@ -37,7 +38,8 @@ class Backlog:
     def release(self) -> None:
         """Queue the keys that were held back.
 
-        A key that was already queued as urgent is not queued again, because that reconcile reads from synced caches.
+        A key that `add` has already queued because of its high priority is not queued again. Its reconcile reads from
+        synced caches, so it already sees the objects that the later initial events report.
         """
         with self._lock:
             priorities, self._priorities = self._priorities or {}, None

@@ -1,7 +1,9 @@
 """The caches of one controller. They decide when the controller can start, and which reads need no request.
 
-An object that is missing from a cache may still exist: the cache may not have synced, may have a selector, may cover
-other namespaces, or may have failed to read some object. In those cases the read has to go to the server.
+An object that is missing from a cache may still exist. The cache might not have synced, might have a selector, might
+cover other namespaces, or might have failed to decode an object. In those cases the read has to go to the server.
+
+A cache is *current* if it has synced and, on a newly elected leader, has caught up with the server since the election.
 """
 
 from __future__ import annotations
@@ -32,7 +34,8 @@ from pysedna.controller.loop.watches import CacheOptions
 if TYPE_CHECKING:
     from informers import Client, Resource
 
-# A task may read new objects for months. To bound memory, only the kind is recorded for reads beyond this number.
+# How many distinct reads `CachedReader` records with their key. For further reads it records only the kind. This bounds
+# the memory of a task (see `Manager.task`), which may keep reading new objects for months.
 _NOTED_KEYS = 1000
 
 
@@ -53,7 +56,7 @@ class Cache:
         return all(source.failure == FailureKind.NOT_FOUND.value for source in self.informer.status().sources)
 
     def is_ready(self) -> bool:
-        """Return whether the cache has synced and has caught up since the leader election.
+        """Return whether the cache has synced, and has caught up with the server since this replica was elected.
 
         Namespaces that the controller is forbidden to read are ignored.
         """
@@ -63,28 +66,31 @@ class Cache:
         return bool(allowed) and all(map(self.informer.is_current, allowed))
 
     def _allowed_namespaces(self) -> list[str]:
-        """Return the namespaces of the cache, except those that are out of date and that we are forbidden to read."""
+        """Return the namespaces of the cache, except those that are out of date because reading them is forbidden."""
         informer = self.informer
         sources = zip(informer.namespaces, informer.status().sources, strict=False)
         forbidden = FailureKind.FORBIDDEN.value
         return [name for name, source in sources if source.failure != forbidden or informer.is_current(name)]
 
     def holds_back(self, key: ObjectKey) -> bool:
-        """Return whether the reconcile of `key` has to wait until this cache is current.
+        """Return whether the reconcile of `key` has to wait until this cache is up to date.
 
-        If the cache lists the key's namespace separately, only that namespace has to be current. Otherwise the whole
-        cache has to be.
+        If the informer watches the key's namespace separately, only that namespace has to be up to date. Otherwise the
+        whole cache has to be up to date.
         """
         return not (self.informer.is_current() or self.informer.is_current(key.namespace) or self.is_absent())
 
     def has(self, key: ObjectKey) -> bool:
-        """Return whether the object is cached right now, without waiting for a sync as a read in a reconcile would."""
+        """Return whether the object is cached right now.
+
+        Unlike an ordinary read during a reconcile, this check does not wait for the cache to sync.
+        """
         return contextvars.Context().run(self.get, key) is not None
 
     def get(self, key: ObjectKey) -> Object | None:
         """Return the cached object, or None.
 
-        A key that is invalid for this kind also returns None instead of raising, because a queue may hold any key.
+        If the key is invalid for this kind, return None instead of raising, because callers may queue any key.
         """
         try:
             return self.informer.lister.get(key)
@@ -142,7 +148,10 @@ class CachedReader:
         """Whether the reconcile has sent a request whose kind is unknown."""
 
     def note_read(self, kind: tuple[str, str], key: ObjectKey | None = None) -> None:
-        """Record that the reconcile has read an object, or a whole kind if `key` is None, from a cache or server."""
+        """Record that the reconcile has read an object, or the whole kind if `key` is None.
+
+        The read may have been answered by a cache or by the server.
+        """
         self._read.add((kind[0].rpartition("/")[0], kind[1], key if len(self._read) < _NOTED_KEYS else None))
 
     def has_read(self, group: str, kind: str, key: ObjectKey) -> bool:
@@ -150,11 +159,12 @@ class CachedReader:
         return self.may_have_read_anything or (group, kind, key) in self._read or (group, kind, None) in self._read
 
     def invalidate(self, kind: GroupVersionKind, key: ObjectKey | None) -> None:
-        """Stop serving an object from the caches, because the reconcile is writing it.
+        """Stop serving an object from the caches for the rest of this reconcile, which is about to write the object.
 
-        If `key` is None or has no name, this applies to all objects of the kind.
+        If `key` is None or has no name, stop serving all objects of the kind.
         """
-        # Record only cached kinds. A task may write new objects for months, and the set would keep growing.
+        # Record only kinds that are cached. A long-running task (see `Manager.task`) may write new objects of other
+        # kinds for months, and `_written` would keep growing.
         if any(self._with_content(kind)):
             self._written.setdefault(kind, set()).add(key if key and key.name else None)
 

@@ -1,8 +1,10 @@
 """A controller: watches kinds, queues the keys of changed objects, and reconciles them on its workers.
 
-This module registers the watches and runs the threads. The module `watches` maps events to keys, and `processor`
-handles one key. A manager creates and runs controllers. The queue guarantees that two workers never reconcile the same
-key at once.
+This module registers the watches and runs the threads. The module `watches` maps events to keys, and the module
+`processor` reconciles a single key. A manager creates and runs controllers. The queue guarantees that two workers never
+reconcile the same key at once.
+
+With sharding, the keys are divided into *buckets* by their hash, and each replica reconciles only its own buckets.
 """
 
 from __future__ import annotations
@@ -62,23 +64,24 @@ class Controller:
     """Reconciles the objects of one kind. Created by `Manager.controller` and run by the manager.
 
     :param name: identifies the controller in logs, metrics and thread names
-    :param reconciler: called for each key. Also available as an attribute
-    :param sources: pairs of a watch and its informer. The first pair is for the controller's own kind
+    :param reconciler: the function that reconciles one key. It is also available as an attribute
+    :param sources: pairs of a watch and its informer. The first pair is for the kind that the controller reconciles
     :param client: the client behind `Context.client`
     :param queue: the work queue of keys. The controller shuts it down when it stops
     :param clock: measures deadlines and durations
-    :param gate: raises `NotLeading` or `Cancelled` while no reconcile may start or continue
+    :param gate: a check that raises `NotLeading` or `Cancelled` whenever reconciles must not start or continue
     :param metrics: the metrics that the controllers of a manager share
-    :param runtime: the manager's event loop and lifespans
+    :param runtime: holds the manager's event loop and its lifespans (the resources added with `Manager.lifespan`)
     :param recorder: the event recorder that is passed to each `Context`
     :param workers: how many keys are reconciled at once
     :param timeout: seconds that a reconcile may take; None means no limit
     :param min_interval: the minimum number of seconds between the starts of two reconciles of a key
-    :param event_delay: returns the seconds that a key may wait after an event
-    :param resync: seconds after which an idle key is reconciled again; 0 means never
-    :param selected_only: if the cache of the controller's own kind has selectors, drop the keys that other watches map
-        to objects outside that cache. To a reconcile, such an object would look deleted
-    :param run_all: sends the independent requests of a reconcile
+    :param event_delay: returns how many seconds to wait after an event before its key is queued
+    :param resync: seconds after which a key is reconciled again even without an event; 0 means never
+    :param selected_only: ignore a key from a watch of another kind if the key's object is not cached. This applies only
+        if the cache of the reconciled kind has selectors. An object that the selectors exclude would look deleted to
+        the reconcile
+    :param run_all: sends the requests of a reconcile that do not depend on each other, possibly concurrently
     :param needs_leadership: whether the manager runs the controller only on the leader. Also available as an attribute
     :param is_ours: returns whether a key belongs to this replica. Other keys are dropped
     :raises ValueError: `workers` or `timeout` is not positive, or `min_interval` is negative or infinite
@@ -141,8 +144,9 @@ class Controller:
         self._selected_only = selected_only and bool(self.cache.options.labels or self.cache.options.fields)
         self._lock = threading.Lock()
         self._running: set[ObjectKey] = set()
-        self._gained: set[int] = set()  # the buckets whose keys have not been queued yet
-        self._missing: set[tuple[GroupVersionKind, int]] = set()  # the optional kinds that are not served, see `tick`
+        self._gained: set[int] = set()  # the buckets (shards) newly assigned to us, whose keys are not queued yet
+        # The optional kinds that the server does not serve, each with how often its informer has listed it. See `tick`.
+        self._missing: set[tuple[GroupVersionKind, int]] = set()
         self._fatal: BaseException | None = None
 
     @property
@@ -170,16 +174,16 @@ class Controller:
     def is_ready(self) -> bool:
         """Return whether the controller's caches have synced.
 
-        Forbidden namespaces are ignored, and so are optional kinds that the server does not serve.
+        The check ignores namespaces that we are forbidden to read, and optional kinds that the server does not serve.
         """
         return self.cache.is_ready() and all(cache.is_ready() or cache.is_absent() for cache in self.caches)
 
     def run(self, stop: threading.Event) -> None:
         """Watch and reconcile until `stop` is set and the running reconciles have finished. Call it only once.
 
-        The workers start when `is_ready` returns True and the initial events of the controller's own kind have been
-        handled. Objects that have changed are reconciled at once. Unchanged objects wait until all watches have
-        delivered their initial events, see `Backlog`.
+        The workers start when `is_ready` returns True and the initial events (one per cached object) of the reconciled
+        kind have been handled. Objects that were edited since their last reconcile are reconciled at once. The other
+        objects wait until all watches have delivered their initial events, see `Backlog`.
 
         :param stop: passed on to each reconcile as `Context.stop`
         """
@@ -189,14 +193,15 @@ class Controller:
             if not poll_until(self.is_ready, stop):
                 return
             self.tick()
-            self._take_gained()  # discard the gained buckets, because the initial events queue their keys anyway
+            # Forget which buckets (shards of keys) were assigned to us so far. The initial events queue their keys.
+            self._take_gained()
             backlog = Backlog(self.queue)
-            # An observer may record facts that every reconcile needs. So watches with observers also have to deliver
-            # their initial events before the workers start.
+            # An observer is a callback that sees every event of a watch, and may record facts that every reconcile
+            # needs. So watches with observers also have to deliver their initial events before the workers start.
             first = [self.sources[0], *(source for source in self.sources[1:] if source[0].observers)]
             others = [source for source in self.sources[1:] if not source[0].observers]
-            # Each watch delivers its events on its own thread. If all watches started together, they would slow down
-            # the watch of the controller's own kind, which finds the edited objects.
+            # Each watch delivers its events on its own thread. Register the other watches later, so that they do not
+            # compete for the CPU with the watch of the reconciled kind, which finds the most urgent keys.
             if not poll_until(self._register_all(first, backlog, registrations), stop):
                 return
             have_synced = self._register_all(others, backlog, registrations)
@@ -228,31 +233,36 @@ class Controller:
     ) -> Callable[[], bool]:
         """Register `sources`, and return a function that tells whether their initial events have been delivered.
 
-        The function ignores sources whose informer had not synced when it was registered.
+        The returned function does not wait for a source whose informer had not synced at the time of registration.
         """
         initial = []
         for watch, informer in sources:
-            has_synced = informer.has_synced()  # if not, its initial events may arrive after the first reconciles
+            # An informer that has not synced may deliver its initial events only after the first reconciles.
+            has_synced = informer.has_synced()
             registrations.append(self.register(watch, informer, backlog if has_synced else None))
             if has_synced:
                 initial.append(registrations[-1])
         return lambda: all(registration.has_synced() for registration in initial)
 
     def register(self, watch: Watch, informer: SharedInformer, backlog: Backlog | None = None) -> Registration:
-        """Begin to queue keys for the events of one of the controller's sources. Called by `run`.
+        """Begin to queue keys for the events of one of the controller's watches. Called by `run`.
 
         :param watch: maps the events to keys
         :param informer: delivers the events
-        :param backlog: may hold back the keys of initial events
+        :param backlog: if given, it holds back the low-priority keys of initial events while the controller starts
         """
         handler = self._handler(watch, self._is_ours, backlog)
         return informer.add_event_handler(on_event=handler, on_gap=self._requeue_all)
 
     def tick(self) -> None:
-        """Queue the keys whose resync is due, and all keys if an optional kind has been removed. Called by `run`."""
-        # If a kind without objects is removed from the server, no event reports it. The kind may even have been
-        # installed and removed again since the last tick, and a reconcile may have seen it in between. In that case the
-        # informer has listed the kind once more. So we remember each missing kind with the number of its lists.
+        """Queue the keys whose resync is due. Called periodically by `run`.
+
+        If the server has stopped serving an optional kind, queue all keys.
+        """
+        # If a kind that has no objects is removed from the server, no watch event reports the removal, so we compare
+        # the missing kinds with those of the last tick. Comparing the kinds alone would overlook a kind that was
+        # installed, seen by a reconcile, and removed again between two ticks. But its informer has then listed the kind
+        # once more, so we also compare how often each missing kind has been listed.
         absent = [cache for cache in self.caches if cache.is_absent()]
         missing = {(each.kind, sum(source.snapshots for source in each.informer.status().sources)) for each in absent}
         if missing - self._missing:
@@ -262,7 +272,9 @@ class Controller:
         self.processor.own_writes.prune()
 
     def take_over(self, buckets: frozenset[int]) -> None:
-        """Queue the keys of buckets that this replica has gained, once the caches are current. Called by the manager.
+        """Take over buckets (shards of keys) that were newly assigned to this replica. Called by the manager.
+
+        The keys in these buckets are queued as soon as the caches are up to date.
 
         :param buckets: the numbers of the gained buckets, see `leaderelection.bucket_of`
         """
@@ -270,7 +282,10 @@ class Controller:
             self._gained |= buckets
 
     def hand_over(self) -> set[ObjectKey]:
-        """Forget the keys that move to another replica, and return those with running work. Called by the manager."""
+        """Forget the keys that move to another replica. Called by the manager.
+
+        Return the moving keys for which a reconcile or a task is still running.
+        """
         with self._lock:
             busy = {key for key in self._running if not self._is_ours(key)}
 
@@ -288,9 +303,9 @@ class Controller:
         return gained
 
     def _queue_buckets(self, buckets: set[int], stop: threading.Event) -> None:
-        """Queue the keys in `buckets` by replaying the initial events of all watches.
+        """Queue the keys in `buckets` (shards of keys) by replaying the initial events of all watches.
 
-        The predicates and mappings then select the same keys as when the controller starts.
+        The replayed events pass through the predicates and mappings, and so queue the same keys as they do at startup.
         """
 
         def is_gained(key: ObjectKey) -> bool:
@@ -323,8 +338,8 @@ class Controller:
         def enqueue(key: ObjectKey, event: Event, priority: int) -> None:
             if not should_queue(key):
                 return
-            # Drop mapped keys that are outside the controller's own cache. If the object is missing only because that
-            # cache lags behind, the object's own event will queue the key later.
+            # A watch of another kind may map an event to a key that our own cache does not cover. Drop such a key. If
+            # the object is missing only because our cache lags behind, the object's own event will queue the key later.
             if mapped and not (self.cache.has(key) if self._selected_only else self.cache.covers(key)):
                 return
             if _log.isEnabledFor(logging.DEBUG):
@@ -355,7 +370,9 @@ class Controller:
             except ShutDown:
                 return
             try:
-                with self._lock:  # add the key before calling `_is_ours`, so `hand_over` sees a starting reconcile
+                # Mark the key as running before checking `_is_ours`. Otherwise `hand_over` could miss a reconcile that
+                # has passed the check and is about to start.
+                with self._lock:
                     self._running.add(key)
                 # Check `stop` too, because a queue that is shutting down still hands out the keys that were ready.
                 if self._is_ours(key) and not stop.is_set():

@@ -1,8 +1,8 @@
 """Runs the asynchronous reconciles, tasks and lifespans of a manager on one event loop.
 
 The event loop has its own thread, and the controllers' workers are still threads. A worker passes the coroutine to the
-loop and waits until the coroutine has ended. So a key is never reconciled twice at once, and the number of workers
-limits the number of coroutines.
+loop and waits until the coroutine has ended. So, as with synchronous reconciles, two reconciles of one key never
+overlap, and no more reconciles run at once than there are workers.
 """
 
 from __future__ import annotations
@@ -41,8 +41,8 @@ class EventLoop:
     def run(self, awaitable: Awaitable[object], attempt: Attempt) -> object:
         """Run `awaitable` on the loop, block until it has ended, and return its result or raise its exception.
 
-        If `attempt.check` raises in the meantime, the awaitable is cancelled. This method then raises the exception
-        from `attempt.check` instead of CancelledError.
+        `attempt.check` is called periodically, and raises after a timeout, a shutdown or a lost lease. The awaitable is
+        then cancelled, and this method raises the exception from `attempt.check` instead of CancelledError.
         """
         try:
             return asyncio.run_coroutine_threadsafe(_supervise(awaitable, attempt), self._loop).result()
@@ -86,7 +86,9 @@ class EventLoop:
         stop: threading.Event,
         on_early_end: Callable[[BaseException], None],
     ) -> Iterator[T]:
-        """Enter and exit the async context manager `block` in a single task, as task groups require.
+        """Enter the async context manager `block` on the loop, yield its value, and exit it afterwards.
+
+        One asyncio task does both the entering and the exiting, because a task group inside `block` requires that.
 
         :raises Cancelled: `stop` was set before `block` had been entered
         """
@@ -108,7 +110,7 @@ class EventLoop:
         events: list[Future[Any]] = [value, ended]
         while not wait(events, _CHECK_SECONDS, FIRST_COMPLETED).done:
             if stop.is_set():
-                self._call(leave.set)  # in case `block` is entered despite the cancellation
+                self._call(leave.set)  # if `block` is entered despite the cancellation, make it exit at once
                 cancel()
                 ended.result()
                 raise Cancelled("the manager is stopping")
@@ -146,7 +148,7 @@ def _serve(started: Future[asyncio.AbstractEventLoop], pool: ThreadPoolExecutor)
 
 
 async def _supervise(awaitable: Awaitable[object], attempt: Attempt) -> object:
-    """Await `awaitable`, and cancel it once `attempt.check` raises.
+    """Await `awaitable`, and cancel it once `attempt.check` reports a timeout, a shutdown or a lost lease.
 
     The checks run from a timer, because a second task would cost more iterations of the event loop.
     """

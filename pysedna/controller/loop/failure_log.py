@@ -77,9 +77,9 @@ class TracebackLog:
         self._lock = threading.Lock()
 
     def reference(self, error: Exception) -> str | None:
-        """Return text that refers to the earlier log entry with this traceback, or None if it must be logged now.
+        """Return a note that the traceback of `error` was logged before, or None if the caller must log it now.
 
-        An error that was returned instead of raised has no traceback. The result is "" for such an error.
+        The result is "" if `error` has no traceback, because it was returned instead of raised.
         """
         lines = _lines_of_code(error)
         if not lines:

@@ -26,7 +26,8 @@ from pysedna.controller.errors import Cancelled
 from pysedna.controller.loop.caches import CachedReader
 from workqueue import Clock
 
-_decode = ObjectDecoder(cache=FieldCache(1 << 16)).object  # each response is read only briefly, so the cache is small
+# The cache is small, because a decoded response is used only briefly.
+_decode = ObjectDecoder(cache=FieldCache(1 << 16)).object
 
 
 class OnWrite(Protocol):
@@ -36,7 +37,10 @@ class OnWrite(Protocol):
 
 
 class Guard(NamedTuple):
-    """The deadline and the leadership check that each request of a reconcile must pass. See `Context` for fields."""
+    """The deadline and the leadership check (`gate`) that each request of a reconcile must pass.
+
+    The other fields are described in `Context`.
+    """
 
     clock: Clock
     deadline: float | None
@@ -119,14 +123,16 @@ class GuardedBackend:
             response = self._backend.call(request, self._admit(timeout, request))
             self.reader.seen_secrets.add(kind, response)
             return response
-        self.reader.invalidate(kind, request.key)  # before sending, because even a failed request may be applied
+        # Stop reading the object from the caches before we send the write, because even a failed write may be applied.
+        self.reader.invalidate(kind, request.key)
         if "dryRun" in request.query:
             self.reader.note_read(kind, request.key)
         with self._writes:
             try:
                 response = self._backend.call(request, self._admit(timeout, request))
             except ApiError:
-                self.reader.note_read(kind, request.key)  # the error may show whether the object exists
+                # Count the failed write as a read, because its error may reveal whether the object exists.
+                self.reader.note_read(kind, request.key)
                 raise
             self.reader.seen_secrets.add(kind, response)
             if self._on_write is not None:
@@ -187,7 +193,7 @@ def _report_write(request: Request, response: bytes, on_write: OnWrite) -> None:
     if "dryRun" in request.query or "dryRun" in options or request.verb == "deletecollection":
         return
     kind, stored = (request.info.api_version, request.info.kind), _decode(response)
-    # Search the bytes first, which usually avoids decoding the metadata.
+    # Search the raw bytes for "deletionTimestamp" first, because that usually avoids decoding the metadata.
     is_deleted = b"deletionTimestamp" in response and stored.deletion_timestamp is not None
     gone = not is_held(stored) if is_deleted else request.verb == "delete"
     if gone:  # the response is the last state of the object, or a Status
@@ -200,8 +206,8 @@ def _report_write(request: Request, response: bytes, on_write: OnWrite) -> None:
 def is_held(obj: Object) -> bool:
     """Return whether the server still keeps an object that is being deleted.
 
-    This follows ``ShouldDeleteDuringUpdate`` in the API server. An update that removes the last finalizer deletes the
-    object. The response to such an update has the resourceVersion from before the update.
+    This function follows ``ShouldDeleteDuringUpdate`` in the API server. An update that removes the last finalizer
+    deletes the object. The response to such an update still contains the object, with its previous resourceVersion.
     """
     if (obj.api_version, obj.kind) == ("v1", "Namespace") and obj.get("spec", {}).get("finalizers"):
         return True

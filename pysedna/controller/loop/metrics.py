@@ -25,7 +25,7 @@ _PREFIX = "controller_runtime"
 _log = logging.getLogger(__name__)
 
 Observe = Callable[[Decision, float], None]
-"""Records a finished reconcile in the metrics, given its decision and its duration in seconds."""
+"""Records a finished reconcile in the metrics, given how it ended (a `Decision`) and its duration in seconds."""
 
 
 class ControllerMetrics:
@@ -97,7 +97,7 @@ class ControllerMetrics:
 
 
 def register_buckets(registry: CollectorRegistry, count: Callable[[], int]) -> None:
-    """Export how many buckets a sharded replica has. `count` is called for each scrape."""
+    """Export how many buckets (shards of keys) this replica reconciles. `count` is called for each scrape."""
     Gauge("pysedna_shard_buckets", "Number of buckets that this replica reconciles", registry=registry).set_function(
         count
     )
@@ -106,8 +106,9 @@ def register_buckets(registry: CollectorRegistry, count: Callable[[], int]) -> N
 class ProcessRegistry(CollectorRegistry):
     """The registry of a process with one manager. It exports the manager's metrics, then the default registry's.
 
-    The default registry has the user's metrics, `process_*` and `python_*`. If a metric there has the same name as a
-    metric of the manager, it is left out with a warning, because a scrape with duplicate metric families is invalid.
+    The default registry has the user's metrics, `process_*` and `python_*`. If one of these metrics has the same name
+    as a metric of the manager, only the manager's metric is exported, and a warning is logged. A scrape with duplicate
+    metric families would be invalid.
     """
 
     def __init__(self) -> None:

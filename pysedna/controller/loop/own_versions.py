@@ -12,18 +12,18 @@ from collections.abc import Callable
 
 from informers import Object, ObjectKey
 
-# How many writes are remembered until their events arrive. A limit is needed because a relist skips some events.
-# Forgetting a write too early only causes an extra reconcile.
+# The maximum number of writes that are remembered until their events arrive. A limit is needed because some events
+# never arrive, since a relist skips them. Forgetting a write too early only causes an extra reconcile.
 _AWAITED_EVENTS = 4096
 ABSENT = ""
-"""The version of an object that does not exist."""
+"""The resourceVersion that stands for an object that does not exist."""
 
 
 class OwnVersions:
-    """The writes of one kind whose events have not arrived yet. Thread-safe.
+    """Tracks our own writes to objects of one kind, until the watch events for these writes arrive. Thread-safe.
 
-    :param release: called if a held-back event turns out to come from another client's write. It is called once with
-        the old state of the object, if there is one, and once with the new state
+    :param release: called if an event that was held back during our write turns out to come from another client. It is
+        called once with the old state of the object, if there is one, and once with the new state
     """
 
     def __init__(self, release: Callable[[Object], None]) -> None:
@@ -39,7 +39,7 @@ class OwnVersions:
         held: list[tuple[Object | None, Object]] = []
         with self._lock:
             is_first = self._held.setdefault(key, held) is held
-        if not is_first:  # two owners are writing the same child, so treat this write like another client's
+        if not is_first:  # another reconcile is writing this object, so let our event count as another client's
             return send()
         written = None
         try:
@@ -58,7 +58,11 @@ class OwnVersions:
         return written
 
     def absorb(self, old: Object | None, new: Object) -> bool:
-        """Return whether an event needs no reconcile for now, because our own writes caused it or it is held back."""
+        """Return whether the event that changed `old` into `new` needs no reconcile for now.
+
+        That is the case if our own writes caused the event. It is also the case while we are writing the object: the
+        event is then held back until the response shows who caused it.
+        """
         with self._lock:
             if (held := self._held.get(new.key)) is not None:
                 held.append((old, new))

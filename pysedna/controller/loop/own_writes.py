@@ -25,17 +25,17 @@ Wait = Callable[[float], None]
 
 
 class OwnWrites:
-    """The writes for each key that the caches may not show yet. Thread-safe.
+    """Tracks, for each reconciled key, the writes that the caches might not show yet. Thread-safe.
 
-    `wait` forgets a key's writes once the caches show them. `prune` does the same for keys that are not reconciled
-    again.
+    Before a key is reconciled again, `wait` blocks until the caches show the key's writes, and then forgets the writes.
+    Some keys are never reconciled again, so `prune` is called periodically to forget their writes.
     """
 
     def __init__(self, caches: Iterable[Cache]) -> None:
         self._caches = {cache.informer: cache for cache in caches}.values()
         self._lock = threading.Lock()
         self._waits: dict[ObjectKey, list[Wait]] = {}  # in insertion order, so the oldest key comes first
-        self._late: set[ObjectKey] = set()  # the keys whose waits have timed out since a cache last caught up
+        self._late: set[ObjectKey] = set()  # the keys for which `wait` has timed out since the caches last caught up
         after_fork(self, OwnWrites._after_fork)
 
     def _after_fork(self) -> None:
@@ -59,7 +59,10 @@ class OwnWrites:
             self._waits.setdefault(key, []).extend(waits)
 
     def prune(self) -> None:
-        """Forget the writes that the caches show, oldest first. Stop at the first missing write, without blocking."""
+        """Forget the writes that the caches already show, without blocking.
+
+        The keys are checked oldest first. The check stops at the first key with a write that the caches do not show.
+        """
         with self._lock:
             keys = [*self._waits]
         with suppress(Timeout, InformerStopped):
@@ -69,8 +72,8 @@ class OwnWrites:
     def wait(self, key: ObjectKey, timeout: float) -> None:
         """Block until the caches show all writes for `key`. Raises informers.Timeout or InformerStopped.
 
-        After a timeout, further calls raise at once instead of blocking, until a cache has caught up. Otherwise a
-        failed watch would keep the workers waiting, and other keys would not be reconciled.
+        After one call has timed out, further calls check the caches without blocking, until the caches have caught up.
+        Otherwise a failed watch would keep all workers waiting here, and no other key would be reconciled.
         """
         try:
             self._wait_for_caches(key, 0.0 if self._late else timeout)
@@ -114,7 +117,8 @@ def _wait_for(cache: Cache, target: ObjectKey, stored: Object | None, uid: str) 
 def _wait_for_write(cache: Cache, stored: Object, timeout: float) -> None:
     """Wait for the watch event of a write.
 
-    If the cache's selectors exclude `stored`, an event arrives only if the object was cached and now leaves the cache.
+    If the cache's selectors exclude `stored`, an event arrives only if the write removes the object from the cache. So
+    there is nothing to wait for if the object is neither selected nor cached.
     """
     cached = cache.get(stored.key) if cache.informer.has_synced(stored.namespace) else None
     is_cached = cached is not None and cached.uid == stored.uid
@@ -125,6 +129,6 @@ def _wait_for_write(cache: Cache, stored: Object, timeout: float) -> None:
 def _until(is_listed: Callable[[], bool], wait: Wait) -> Wait:
     """Return a function that calls `wait`, unless the cache has relisted since the write.
 
-    If that list does not show the write, no later event will show it either.
+    A list that was taken after the write either shows the write, or proves that no event for the write will come.
     """
     return lambda timeout: None if is_listed() else wait(timeout)

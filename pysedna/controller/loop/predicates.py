@@ -27,7 +27,8 @@ def _changed(event: Event, read: Callable[[Object], Any]) -> bool:
 def generation_changed(event: Event) -> bool:
     """Drop updates that leave the spec unchanged, such as updates of status, labels, annotations, finalizers or owners.
 
-    This is controller-runtime's ``GenerationChangedPredicate``. Some kinds, such as ConfigMap, have no generation.
+    This is controller-runtime's ``GenerationChangedPredicate``. Some kinds, such as ConfigMap, have no generation, so
+    the predicate drops even the updates that change their content.
 
     :param event: the event to filter. Additions, deletions and updates that set the deletionTimestamp always pass
     """

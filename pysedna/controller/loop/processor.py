@@ -38,7 +38,9 @@ from workqueue import Clock, Statistics, WorkQueue
 
 _log = logging.getLogger(__name__)
 _log.addFilter(redact_record)
-_CACHE_SECONDS = 1.0  # how long a worker waits for a cache to show the last writes, and the delay before it retries
+# How long a worker waits for the caches to show the writes of a key's previous reconcile. If the caches are still
+# behind, the key is queued again with this same delay.
+_CACHE_SECONDS = 1.0
 _SYNC_SECONDS = 10.0  # how long a reconcile waits for the first list of a cache that the controller does not watch
 _ABANDONED = Decision(Ending.ABANDONED)
 _UNTRACED = nullcontext(lambda outcome: None)
@@ -99,7 +101,8 @@ class Processor:
         self._lock = threading.Lock()
         self._active = self._runs = 0
         self._seconds = 0.0
-        # Reconcile IDs are a random prefix and a counter. Reading random bytes for each ID would release the GIL.
+        # A reconcile ID is a random prefix plus a counter. A fully random ID would be slower, because reading random
+        # bytes releases the GIL.
         self._id_prefix = str(uuid.uuid4())[:-12]
         self._count = metrics.register(name, workers, lambda: self._active)
 
@@ -248,7 +251,10 @@ class Processor:
             self.resync.schedule(key, resync_within)
 
     def _require_sync(self, informer: SharedInformer) -> None:
-        """Wait for a cache to sync before a reconcile reads it. The cache may belong to another controller."""
+        """Wait for a cache to sync before a reconcile reads it. The cache may belong to another controller.
+
+        Do not wait for an optional kind that the server does not serve.
+        """
         if not any(cache.informer is informer and cache.is_absent() for cache in self._caches):
             informer.wait_for_sync(min(_SYNC_SECONDS, self._timeout or math.inf), fail_fast=True)
 

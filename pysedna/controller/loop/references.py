@@ -24,9 +24,11 @@ class NamedBy:
     via: Any = None  # a `Watch`, which cannot be imported here because its module imports this module
 
     def bind(self, referrers: SharedInformer, model: type[Any], to_keys: Any) -> Callable[[Object], list[ObjectKey]]:
-        """Index `referrers` by the objects that they refer to, and return the mapping for the watch.
+        """Return the mapping function for a watch, after adding the index that the function needs to `referrers`.
 
-        The mapping looks up the referrers of a changed object in the index, and passes each referrer to `to_keys`.
+        `referrers` is the informer of the objects that contain the references. The index finds these objects by the
+        object that they refer to. The returned function looks up a changed object in the index, and passes each
+        referring object to `to_keys`.
         """
         if isinstance(self.field, str) and model is not Object:
             _check_path(msgspec.inspect.type_info(model), self.field.removeprefix(".").split("."))
@@ -44,14 +46,14 @@ class NamedBy:
 
 @checked
 def named_by(field: str | Names, *, via: object = None) -> NamedBy:
-    """Return a mapping for `Watch` from an object to the objects of the controller's kind that refer to it by name.
+    """Return a mapping for `Watch` that reconciles the objects which refer to a watched object by name.
 
     The referring objects are reconciled when the watched object is created, changed or deleted. A name refers to an
     object in the same namespace as the referring object, or to a cluster-scoped object. In controller-runtime, you
     would need a field index and a map function for this.
 
-    A path uses the field names of the manifest, not the Python attribute names. If the controller's kind is a struct
-    or dataclass that lacks the field, adding the controller raises ValueError.
+    A path in `field` uses the field names of the manifest, not the Python attribute names. If the controller's model
+    class is a struct or dataclass that lacks the field, adding the controller raises ValueError.
 
     >>> from pysedna.controller import Watch
     >>> secrets = Watch(("v1", "Secret"), named_by("spec.volumes.secret.secretName"))
@@ -61,8 +63,9 @@ def named_by(field: str | Names, *, via: object = None) -> NamedBy:
     :param field: the path of the reference, which may lead through lists. The value there is a name, or an object with
         ``name`` and optionally ``namespace``. Instead of a path, you can pass a fast function that takes the reconciled
         object and returns a name, an `ObjectKey`, several of these, or None
-    :param via: another `Watch` of the controller, for an indirect reference. `field` is then read from the objects of
-        that watch, which are in turn mapped to the reconciled objects
+    :param via: another `Watch` of the controller, for an indirect reference such as Secret -> Issuer -> reconciled
+        object. `field` is then read from the objects of `via` (the Issuers), and the mapping of `via` leads from them
+        to the reconciled objects
     :raises ValueError: the path has brackets or an empty field name
     """
     if isinstance(field, str) and ("[" in field or not all(field.removeprefix(".").split("."))):
@@ -90,7 +93,7 @@ def _check_path(schema: msgspec.inspect.Type, path: Sequence[str]) -> None:
 
 
 def _keys(value: Any, path: Sequence[str], namespace: str) -> Iterator[str]:
-    """Yield the keys that the values at `path` may refer to."""
+    """Yield the keys of all objects that the references found at `path` in `value` might refer to."""
     match value:
         case None:
             pass

@@ -1,8 +1,8 @@
 """Sends the independent requests of a reconcile concurrently, so that their network waits overlap.
 
 The requests form one list of tasks. The thread of the reconcile takes tasks from that list until it is empty, and asks
-the pool for helper threads that do the same. If all helpers are busy, the reconcile runs all its tasks itself, so it
-never waits for another reconcile.
+the pool for helper threads that do the same. If all helpers are busy with other reconciles, the reconcile runs all its
+tasks itself instead of waiting for a helper.
 
 Helpers save time only while a request waits for the network. If the server answers within a few milliseconds and other
 reconciles are sending requests too, the CPU is the bottleneck, and switching threads would only cost more CPU time. In
@@ -41,11 +41,11 @@ class RequestPool:
     def __init__(self, name: str, now: Callable[[], float] = time.monotonic) -> None:
         self._threads = ThreadPoolExecutor(THREADS, thread_name_prefix=f"{name}-request")
         self._now = now
-        self._callers: set[int] = set()  # the threads that are in `run_all`
+        self._callers: set[int] = set()  # the IDs of the threads that are currently calling `run_all`
         self._fast_until = -math.inf
 
     def run_all(self, tasks: Sequence[Task]) -> None:
-        """Run the tasks concurrently, as a `RunAll`. If a task raises, the tasks that have not started are dropped."""
+        """Run the tasks concurrently, and wait for them. If a task raises, the tasks not yet started are dropped."""
         if not tasks:
             return
         is_limited_by_cpu = bool(self._callers) and self._now() < self._fast_until

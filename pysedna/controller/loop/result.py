@@ -13,8 +13,8 @@ from leaderelection import NotLeading
 from pysedna.controller.errors import Cancelled, TemporaryError, TerminalError
 from workqueue.clock import validate_delay
 
-# Exceptions that indicate a bug in the reconcile, and would be panics in Go. They have their own metric, but are
-# retried like any other error.
+# Exceptions that indicate a bug in the reconcile function, and would be panics in Go. They are counted in a metric of
+# their own, but the reconcile is retried as after any other error.
 PROGRAMMING_ERRORS = (
     ArithmeticError,
     AssertionError,
@@ -64,7 +64,7 @@ class Requeue(enum.Enum):
 
 @dataclass(frozen=True, slots=True)
 class Decision:
-    """Whether and when to queue the key again, whether to forget its failures, and how to count the reconcile."""
+    """Says whether and when a key is queued again, whether its backoff is reset, and how the reconcile is counted."""
 
     ending: Ending
     requeue: Requeue = Requeue.NO
@@ -93,9 +93,10 @@ def decide(outcome: Result | Exception | None) -> Decision:
       the key.
     - A `TemporaryError` with a delay queues the key after that delay.
     - A timeout is treated like any other error.
-    - After a shutdown or a lost lease, the reconcile is not counted and the key is queued again. A queue that has shut
-      down ignores the key.
-    - `requeue_after` resets the backoff and queues the key after that time, with the given or its previous priority.
+    - If a shutdown or a lost lease has interrupted the reconcile, the reconcile is not counted and the key is queued
+      again. A queue that has shut down ignores the key.
+    - A `Result` with `requeue_after` resets the backoff and queues the key after that time. The key keeps its priority,
+      unless the `Result` sets another one.
     - None or an empty `Result` resets the backoff and does not queue the key.
     """
     if isinstance(outcome, Exception):

@@ -2,8 +2,8 @@
 
 A reconcile may have seen a state that no event will ever show, such as a child that was created and deleted while the
 watch was down. So all keys are queued again when events were lost. As a safety net, a key is also queued when it has
-not been reconciled for a whole resync period. Only keys that were reconciled before are tracked, because the predicates
-may exclude the other keys.
+not been reconciled for a whole resync period. Only keys that were reconciled before are tracked, so that a resync does
+not queue objects that the controller's predicates exclude.
 """
 
 from __future__ import annotations
@@ -29,7 +29,8 @@ class Resync:
         self._period, self._now = period or math.inf, now
         self._lock = threading.Lock()
         self._due: dict[ObjectKey, float] = {}
-        # The few keys that are due before their period ends. They are checked more often than the full scan runs.
+        # The few keys that were scheduled for less than a full period. `take_due` checks these keys on every call, but
+        # scans all keys only `_SCANS` times per period.
         self._early: set[ObjectKey] = set()
         self._next_scan = -math.inf
         self._random = random.Random()
@@ -41,7 +42,10 @@ class Resync:
             self._early.discard(key)
 
     def schedule(self, key: ObjectKey, within: float = math.inf) -> None:
-        """Make a key due in about one period, or in `within` seconds if that is sooner. Ignore a forgotten key."""
+        """Make a key due in about one period, or in `within` seconds if that is sooner.
+
+        Do nothing if the key is not tracked, for example because `forget` was called during its reconcile.
+        """
         with self._lock:
             if key in self._due:
                 period = self._period * self._random.uniform(1 - _JITTER, 1 + _JITTER)

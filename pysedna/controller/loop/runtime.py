@@ -1,4 +1,8 @@
-"""`Runtime`: the one event loop and the lifespans that the reconciles, tasks and webhooks of a manager share."""
+"""`Runtime`: the one event loop and the lifespans that the reconciles, tasks and webhooks of a manager share.
+
+A *lifespan* is a function that returns a context manager for a shared resource, such as a connection pool. The lifespan
+is *open* while that context manager is entered, and its *value* is what entering the context manager has returned.
+"""
 
 from __future__ import annotations
 
@@ -21,18 +25,18 @@ REQUESTS = 32  # how many requests of coroutines can be in flight at once, in ad
 
 
 class Runtime:
-    """A runnable that keeps the lifespans open while it runs. Thread-safe.
+    """Keeps the lifespans (the context managers added with `Manager.lifespan`) entered while `run` blocks. Thread-safe.
 
     :param manager: passed to each lifespan function
-    :param on_early_end: called with the cause if a lifespan ends early, for example because its task group has failed.
-        The other lifespans stay open
+    :param on_early_end: called with the exception if a lifespan ends before it is told to exit, for example because its
+        task group has failed. The other lifespans stay open
     """
 
     name = "lifespan"
 
     def __init__(self, manager: object, name: str, on_early_end: Callable[[BaseException], None]) -> None:
         self.values: dict[Lifespan[Any], Any] = {}
-        """The value of each open lifespan. A lifespan that already has a value at startup is not run."""
+        """The value that each open lifespan has yielded. A lifespan that has a value before startup is not run."""
         self.lifespans: list[Lifespan[Any]] = []
         self.threads = REQUESTS
         """The size of the event loop's thread pool. Changing it has no effect once the loop has started."""
@@ -44,7 +48,10 @@ class Runtime:
         self._on_early_end = on_early_end
 
     def use_stand_ins(self, stand_ins: Values | None) -> None:
-        """Use these values instead of running their lifespans. Raises ValueError for a lifespan that was not added."""
+        """Use the values in `stand_ins` instead of running the lifespan functions that are its keys. Meant for tests.
+
+        Raises ValueError for a function that was not passed to `Manager.lifespan`.
+        """
         for lifespan, value in (stand_ins or {}).items():
             if lifespan not in self.lifespans:
                 raise ValueError(f"lifespans: setup does not pass {lifespan!r} to manager.lifespan")
@@ -60,7 +67,7 @@ class Runtime:
             return self._loop
 
     def run(self, stop: threading.Event) -> None:
-        """See `Runnable`. Raises what a lifespan raises."""
+        """Keep the lifespans open until `stop` is set. An exception from a lifespan propagates."""
         with self.opened(stop):
             stop.wait()
 
@@ -68,8 +75,8 @@ class Runtime:
     def opened(self, stop: threading.Event | None = None) -> Iterator[None]:
         """Keep the lifespans open for the duration of the ``with`` block.
 
-        Several blocks may overlap. The first one enters the lifespans. The last one to end exits them and closes the
-        event loop.
+        Several such blocks may overlap. The first block enters the lifespans. The last block to end exits the lifespans
+        and closes the event loop.
 
         :param stop: when set, cancels an async lifespan that is still starting
         """
@@ -110,7 +117,7 @@ class Runtime:
 
 
 def value_of(values: Values, lifespan: Lifespan[T]) -> T:
-    """Return the value of a lifespan. Raises ControllerError if the lifespan is not open."""
+    """Return the value that a lifespan function has yielded. Raises ControllerError if the lifespan is not open."""
     try:
         return cast(T, values[lifespan])
     except KeyError:

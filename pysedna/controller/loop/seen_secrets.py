@@ -1,4 +1,4 @@
-"""Remembers the Secrets that one reconcile has read or written, so that its reports can omit their values."""
+"""Remembers the Secrets that one reconcile has read or written, so that their values can be redacted from messages."""
 
 from __future__ import annotations
 
@@ -21,7 +21,8 @@ _BODIES = 16  # how many response bodies are collected before they are decoded
 class SeenSecrets:
     """The Secrets that a reconcile has most recently read or written.
 
-    They are decoded only if the reconcile fails, or if it sends many requests, as a long-running task may.
+    The Secrets are decoded lazily: when the reconcile fails, or when many response bodies have piled up, as can happen
+    in a long-running task.
     """
 
     def __init__(self) -> None:
@@ -46,15 +47,18 @@ class SeenSecrets:
                 self._decoded, self._bodies = dict.fromkeys(earlier[-_LIMIT:]) | latest, []
 
     def values(self) -> set[str]:
-        """Return each Secret value as text, as separate lines, as the repr of its bytes, and in base64.
+        """Return each Secret value in four forms: as text, as separate lines, as the repr of its bytes, and in base64.
 
-        Escaped forms are not included, because `redact` handles them.
+        Escaped forms of a value are not included, because `informers.redaction.redact` derives them itself.
         """
         with self._lock:
             return {*self._decoded, *_values(self._bodies), *_values(self._seen)}
 
     def redact(self, text: str) -> str:
-        """Return `text` without credentials and Secret values. Escape lone surrogates, which JSON cannot carry."""
+        """Return `text` without credentials and Secret values.
+
+        Lone Unicode surrogates are escaped, because they cannot be encoded in JSON.
+        """
         return self.redactor()(text)
 
     def redactor(self, public: Collection[str] = ()) -> Callable[[str], str]:
@@ -79,5 +83,6 @@ def _spellings(secret: Mapping[str, Any]) -> Iterator[str]:
     for value in (*values, *map(base64.b64decode, (secret.get("data") or {}).values())):
         text = value.decode(errors="replace").strip()
         yield from (text, repr(value)[2:-1], base64.b64encode(value).decode())
-        # Also yield each line, because a copy of the value may be indented, and a parser's error quotes a single line.
+        # Also yield each line, because a message might not contain the value in one piece. The value may have been
+        # indented, or a parser's error may quote a single line of it.
         yield from map(str.strip, text.splitlines())

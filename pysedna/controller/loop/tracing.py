@@ -1,8 +1,8 @@
 """The OpenTelemetry span of a reconcile. Imported only when the program has configured a tracer provider.
 
-Each reconcile starts a new trace, because the queue merges the events that led to the reconcile. The span is the
-current span during the reconcile, including in its coroutines. So the spans of requests (`informers.support.tracing`)
-and the user's own spans become its children.
+Each reconcile starts a new trace instead of continuing the trace of an event, because the work queue may merge several
+events into one reconcile. The reconcile's span is the current span while the reconcile runs, including in its
+coroutines. So the spans of requests (`informers.support.tracing`) and the user's own spans become its child spans.
 """
 
 import traceback

@@ -1,7 +1,7 @@
 """Maps the events of informers to the keys that a controller queues, and to their priority. Pure functions.
 
-Work that arrives in bulk gets a lower priority. Examples are a restart, a relist, or a change of a Secret that
-thousands of objects refer to. Such work then does not delay an object that has just changed.
+When many keys are queued at once, they get a lower priority, so that they do not delay an object that has just changed.
+This happens after a restart, a relist, or a change of a Secret that thousands of objects refer to.
 """
 
 from __future__ import annotations
@@ -19,9 +19,10 @@ from workqueue.arguments import not_coroutine
 
 ALL_NAMESPACES = ""  # as metav1.NamespaceAll
 LOW_PRIORITY = -100
-_BULK_PRIORITY = -50  # after single changes, but before the objects that have probably not changed
-_FEW_KEYS = 10  # an event that maps to more keys is bulk work
-# The items are ObjectKey and not KeyLike, because a single string would type-check as an Iterable[KeyLike].
+_BULK_PRIORITY = -50  # below an object that has just changed (0), but above objects that have probably not changed
+_FEW_KEYS = 10  # if an event maps to more keys than this, the keys get at most `_BULK_PRIORITY`
+# The items are ObjectKey and not KeyLike. Otherwise a map that returns a single string would pass type checking,
+# because a string is an iterable of strings.
 Map = Callable[[Object], Iterable[ObjectKey]]
 
 
@@ -39,8 +40,8 @@ class CacheOptions:
     :param metadata_only: fetch and cache the objects without spec, data and status
     :param managed_fields: keep metadata.managedFields, even if the client drops them
     :param transform: applied to each object before it is cached. It must be fast, and must not change the object's key
-    :param optional: let the controller run even if the server does not serve the kind. When the kind appears, all
-        objects are reconciled again
+    :param optional: let the controller run even if the server does not serve the kind. When the server starts to serve
+        the kind, the controller reconciles all its objects again
     """
 
     labels: Labels = None
@@ -79,16 +80,18 @@ class Owns(CacheOptions):
         you edit the metadata of a child that you got from `Context.children`, that edit is still written
     :param replace: delete a child and create it again if its manifest changes an immutable field, as in a Job. A
         StatefulSet is replaced only when that is safe, for example not while a partition holds back a rollout. Its
-        PersistentVolumeClaims are kept, and so are the pods that the new StatefulSet can adopt. Enlarging its volumes
-        needs no replacement. PersistentVolumeClaims, PersistentVolumes, Namespaces and CRDs are never replaced
+        PersistentVolumeClaims are kept, and so are the pods that the new StatefulSet can adopt. A StatefulSet is not
+        replaced just to enlarge its volumes. PersistentVolumeClaims, PersistentVolumes, Namespaces and CRDs are never
+        replaced
     :param prune: whether a child is deleted when it is no longer desired. By default, all children are pruned except
         those that may hold data: PersistentVolumeClaims, PersistentVolumes, Namespaces, CRDs, and Secrets with
         ``update=False``
     :param keep: whether a child is never deleted, not even when its owner is deleted. By default only CRDs are kept. To
         override this for a single child, annotate it with ``pysedna.io/keep`` ("true" or "false") or with
         ``helm.sh/resource-policy: keep``
-    :param strict: server-side apply rejects a manifest with an unknown field, or a duplicate port or environment
-        variable. If False, such a child is created anyway. Applying that manifest to an existing child still fails
+    :param strict: if True, a manifest with an unknown field, or with a duplicate port or environment variable, is
+        rejected, as server-side apply does. If False, a new child is created despite such a mistake, but applying the
+        same manifest to an existing child still fails
     :param ready: a readiness check to use instead of `readiness`. It takes a child (a model if `kind` is a class), and
         returns a bool or a `Readiness`
     :raises ValueError: the options contradict each other
@@ -130,8 +133,8 @@ class Watch(CacheOptions):
     :param map: a function that returns the keys to reconcile for an object. For an update, it is called with both the
         old and the new state. You can also pass the result of `named_by`, or `every_object`
     :param predicates: filter the events. An event must pass all of them
-    :param observers: called with every event, before the predicates. Use them to record facts that the cache will no
-        longer show when the reconcile runs
+    :param observers: functions that are called with every event, before the predicates. Use them to record information
+        from an event that the cache will no longer have when the reconcile runs
     """
 
     kind: Kind
@@ -146,11 +149,11 @@ def own_key(obj: Object) -> tuple[ObjectKey]:
 
 
 def every_object(obj: Object) -> Iterable[ObjectKey]:
-    """Reconcile all objects of the controller, when used as the map of a `Watch`: ``Watch(Namespace, every_object)``.
+    """Make the controller reconcile all its objects after each event of a watch: ``Watch(Namespace, every_object)``.
 
     :param obj: the object that has changed
-    :raises TypeError: the function is called directly. It is only a placeholder, because only the manager knows the
-        controller's objects
+    :raises TypeError: the function is called directly. It is only a placeholder, which the manager replaces with a
+        function that lists the controller's objects
     """
     raise TypeError("pass every_object itself to Watch, without calling it")
 
@@ -158,8 +161,8 @@ def every_object(obj: Object) -> Iterable[ObjectKey]:
 def to_all_keys(watch: Watch, keys: Callable[[], Iterable[ObjectKey]]) -> Watch:
     """Return `watch` with the placeholder `every_object` replaced by a mapping that returns all `keys`.
 
-    The returned watch drops initial events, because each of them would queue all keys. The controller already queues
-    all keys once when it starts, and when a cache syncs later.
+    The returned watch drops initial events, because each of them would queue all keys. Nothing is lost, because the
+    controller queues all keys anyway when it starts, and again if a cache syncs only after the start.
     """
     predicates = [lambda event: event.reason is not Reason.INITIAL, *watch.predicates]
     return replace(watch, map=lambda obj: keys(), predicates=predicates)
@@ -167,7 +170,7 @@ def to_all_keys(watch: Watch, keys: Callable[[], Iterable[ObjectKey]]) -> Watch:
 
 def event_handler(watch: Watch, enqueue: Callable[[ObjectKey, Event, int], None]) -> Callable[[Event], None]:
     """Return an event handler that calls `enqueue` once per key to reconcile, with the event and the priority."""
-    to_keys = cast(Map, watch.map)  # the manager has already replaced any `NamedBy` with a function
+    to_keys = cast(Map, watch.map)  # the manager has already replaced the result of `named_by` with a function
 
     def on_event(event: Event) -> None:
         for observe in watch.observers:
@@ -175,7 +178,7 @@ def event_handler(watch: Watch, enqueue: Callable[[ObjectKey, Event, int], None]
         for predicate in watch.predicates:
             if not not_coroutine(predicate(event), "predicates"):
                 return
-        if to_keys is own_key:  # the usual case: both states have the same key
+        if to_keys is own_key:  # a shortcut for the usual case: the old and the new object map to the same key
             is_initial = event.reason is Reason.INITIAL
             enqueue(event.object.key, event, initial_priority(event.object) if is_initial else priority(event))
             return
@@ -189,7 +192,10 @@ def event_handler(watch: Watch, enqueue: Callable[[ObjectKey, Event, int], None]
 
 
 def mapped_keys(to_keys: Map, obj: Object) -> Iterable[ObjectKey]:
-    """Call the map of a `Watch`. Raises TypeError if it returns a single key, which would be iterated part by part."""
+    """Call the map of a `Watch`, and return the keys for `obj`.
+
+    Raises TypeError if the map returns a single key instead of a list, because iterating would split the key up.
+    """
     keys = not_coroutine(to_keys(obj), "map")
     is_list = isinstance(keys, Iterable) and not isinstance(keys, str | ObjectKey | Mapping)
     expect(is_list, "the result of map", "a list of keys, even for one key or none", keys)
@@ -203,10 +209,11 @@ def describe(watch: Watch, event: Event) -> str:
 
 
 def initial_priority(obj: Object) -> int:
-    """Return the priority of an object that a controller finds at startup: 0 if the object has an unhandled change.
+    """Return the queue priority of an object that a controller finds at startup.
 
-    An object was edited if its generation is greater than the observedGeneration in its status. An object without a
-    status is either new, or of a kind that has no status. It gets a priority between changed and unchanged objects.
+    An object gets priority 0 if it is being deleted, or if its generation is greater than the observedGeneration in its
+    status. An object without a status may be new, or its kind may have no status. Because we cannot tell which, it gets
+    a priority between that of changed and that of unchanged objects.
     """
     if obj.deletion_timestamp is not None:
         return 0
@@ -223,7 +230,7 @@ def initial_priority(obj: Object) -> int:
 
 
 def priority(event: Event) -> int:
-    """Return `LOW_PRIORITY` for an initial event or an update to the same version, otherwise 0."""
+    """Return `LOW_PRIORITY` for an initial event or an update that keeps the resourceVersion, otherwise 0."""
     if event.reason is Reason.INITIAL:
         return LOW_PRIORITY
     if event.old is not None and event.new is not None:

@@ -25,10 +25,10 @@ Informers = Callable[[], Iterable[SharedInformer]]
 
 
 class CatchUpMonitor:
-    """A runnable on the leader that ends when the leader's caches are current.
+    """A background job on the leader that ends once the caches have caught up with the server after the election.
 
-    The monitor fails if, after `max_wait` seconds, a cache has an error and no controller can work. The failure stops
-    the manager and releases the Lease, because another replica may have working caches.
+    The monitor raises if, after `max_wait` seconds, a cache has an error and no controller can work. The manager then
+    stops and releases the Lease, so that another replica, whose caches may work, can take over.
 
     :param can_work: returns whether any controller of the leader has the caches that it needs
     """
@@ -67,7 +67,7 @@ class CatchUpMonitor:
 
 
 class WhenCurrent:
-    """Delays a runnable until all caches are current."""
+    """Wraps a runnable, and starts it only when all caches have synced and have caught up since the election."""
 
     def __init__(self, runnable: Runnable, informers: Informers) -> None:
         self.name = runnable_name(runnable)

@@ -36,8 +36,9 @@ class Declarations:
         self._lock = threading.Lock()
         self._webhooks: dict[str, Webhook] = {}  # by path
         self._conversions: list[Conversion] = []
-        # Permits are stored as functions, because they may depend on the scope and the subresources of a kind. Those
-        # are known only when the CRDs are passed to `permissions`.
+        # A permit says which verbs are needed on a kind. The permits may depend on the scope and the subresources of
+        # the kind, which are known only when the CRDs are passed to `permissions`. So we store functions that compute
+        # the permits later.
         self._permits: list[Callable[[Resources], Iterable[Permit | RolePermit]]] = []
         after_fork(self, Declarations._after_fork)
 
@@ -117,15 +118,17 @@ class Declarations:
         names: Sequence[str] = (),
         namespace: str | None = None,
     ) -> None:
-        """Declare requests that your own code sends, so that `permissions` includes them. This grants nothing.
+        """Declare API requests that your own code sends, so that `permissions` includes what they need.
+
+        The call itself grants nothing in the cluster.
 
         This method is the counterpart of a ``+kubebuilder:rbac`` marker.
 
         Kubernetes lets a controller grant only the permissions that it holds itself. So if your controller creates a
-        Role or ClusterRole, pass that role as a dict or a model, without verbs. The role's rules are added unchanged.
-        Passing a RoleBinding or ClusterRoleBinding adds the verb "bind" on the role that it refers to. Passing a
-        ClusterRole with an ``aggregationRule`` adds "escalate" and "bind" on that ClusterRole. With these two verbs,
-        the controller could give itself any permission.
+        Role or ClusterRole, pass that role as a dict or a model, without verbs. The role's rules are then added to the
+        controller's own permissions. Passing a RoleBinding or ClusterRoleBinding adds the verb "bind" on the role that
+        it refers to. Passing a ClusterRole with an ``aggregationRule`` adds "escalate" and "bind" on that ClusterRole.
+        Be aware that these two verbs would let the controller give itself any permission.
 
         :param kind: a model class, an (api_version, kind) pair, a role or a binding
         :param verbs: RBAC verbs, such as "get". `Resource.replace` needs "update". `Resource.apply` needs "patch", and
@@ -159,9 +162,9 @@ class Declarations:
         """Declare how objects convert between two versions of a kind. `pysedna run` serves the conversion webhook.
 
         Each function gets its own copy of an object, and returns an instance of the other class with the `spec` filled
-        in. The metadata is copied for you. The status is copied too, if it has the same schema in both versions. To
-        keep a value for which the other version has no field, add the value to the annotations of the argument. Pop
-        the annotation in the function that converts back.
+        in. The metadata is copied for you. The status is copied too, if it has the same schema in both versions. If the
+        other version has no field for a value, save the value in an annotation of the function's argument. In the
+        function that converts back, pop that annotation and restore the value.
 
         The functions run on every replica and on several threads, even before the caches have synced. They must not
         make requests. If a function raises, the API request that needed the conversion fails. See

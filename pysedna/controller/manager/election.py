@@ -1,10 +1,11 @@
 """Connects a manager to leader election: starts its controllers when it is elected, and checks that it may still act.
 
-The elector runs on its own thread. The manager holds the lease until its workers have stopped, or until the lease is
-lost, which ends the manager. Gaining, releasing and losing the lease are recorded as Kubernetes events on the Lease.
+The elector runs on its own thread. The manager holds the lease until its workers have stopped. If the lease is lost
+before that, the manager stops. Gaining, releasing and losing the lease are recorded as Kubernetes events on the Lease.
 
 There are two groups of runnables. The "leaders" run only on the elected replica. The "members" are used only in a
-sharded election, where every replica holds a share of the lease. They run on each replica while it holds its share.
+sharded election, in which all replicas join the same Lease and divide the keys among them. The "members" run on each
+replica for as long as that replica takes part in the Lease.
 """
 
 from __future__ import annotations
@@ -35,10 +36,11 @@ if TYPE_CHECKING:
     from informers import Client
 
 _log = logging.getLogger(__name__)
-# The manager has already waited for its workers when it cancels the election. A worker that is still running then will
-# not return soon, so the elector waits only briefly.
+# Seconds that the elector waits for the workers after the election is cancelled. The wait is short, because the manager
+# cancels the election only after it has waited for the workers itself. A worker that is still running will not end
+# soon.
 _WORKER_TIMEOUT = 0.5
-_LOOKUP_TIMEOUT = 0.25  # for looking up the next leader after a lost lease; short, because the process should exit soon
+_LOOKUP_TIMEOUT = 0.25  # seconds to find out who leads after we lost the lease; short, as the process should exit soon
 
 
 @checked
@@ -50,9 +52,10 @@ class LeaderElection:
     :param config: the timing of the election, such as the lease duration
     :param identity: the unique name of this process. With None, the name is generated from the host name, the process
         ID and random digits, so that a restarted process is not mistaken for its predecessor
-    :param sharded: if True, every replica reconciles its own share of the keys. Runnables that need leadership still
-        run on only one replica. Controllers must then not share in-memory state between keys. If sharded and unsharded
-        replicas use the same Lease, they take turns and never work at the same time
+    :param sharded: if True, every replica reconciles its own share of the keys. Two keys may then be reconciled in
+        different processes, so controllers must not share in-memory state between keys. Runnables that need leadership
+        still run on only one replica. If sharded and unsharded replicas use the same Lease, the two groups take turns
+        and never work at the same time
     """
 
     lock: KeyLike
@@ -78,10 +81,10 @@ def new_identity() -> str:
 class Campaign:
     """The election of one manager, from `start` to `cancel`.
 
-    :param members: in a sharded election, the runnables that start when this replica has joined. The `leaders` then
-        start only when `take_lead` is called
-    :param on_assigned: in a sharded election, called with the buckets that are assigned to this replica
-    :param on_elected: called before the `leaders` start
+    :param members: in a sharded election, the runnables that start when this replica has joined the Lease. In such an
+        election, the runnables in `leaders` start only when `take_lead` is called
+    :param on_assigned: in a sharded election, called with the buckets (shards of keys) assigned to this replica
+    :param on_elected: called before the runnables in `leaders` start
     :param on_failure: called once, with LeadershipLost or with the error that ended the elector
     :param recorder: records the Kubernetes events on the Lease
     """
@@ -129,13 +132,13 @@ class Campaign:
 
     @property
     def leadership(self) -> leaderelection.Leadership:
-        """The term in which this manager leads or has led. Raises NotLeading before it was elected."""
+        """This manager's current or past term of office as the leader. Raises NotLeading if it was never elected."""
         if self._leadership is None or not self._has_led:
             raise NotLeading("this manager is not the leader")
         return self._leadership
 
     def guard(self) -> None:
-        """Raise NotLeading unless this manager holds the lease, or its share of it, at this moment."""
+        """Raise NotLeading unless this manager holds the lease right now, alone or (if sharded) with other replicas."""
         (self._leadership or self.leadership).guard()
 
     def take_lead(self) -> None:

@@ -161,7 +161,7 @@ class HealthServer:
 class _Server(ThreadingTCPServer):
     """A server with one thread per connection, within `_LIMITS`.
 
-    To evict a client, the server shuts down its socket. That ends the thread which is blocked on the socket.
+    To evict a client, the server shuts down the client's socket. The thread that is blocked on that socket then ends.
     """
 
     daemon_threads = True
@@ -179,7 +179,11 @@ class _Server(ThreadingTCPServer):
         self._rendering = threading.Semaphore(2)  # pages and metrics are expensive, and must not crowd out probes
 
     def respond(self, client: socket.socket, target: str, headers: Message) -> Response:
-        """Return the response. Raises ConnectionError if the client is evicted while it waits to have a page built."""
+        """Return the response to a request.
+
+        Only two pages, such as /metrics, are built at once, so the request may have to wait. Raises ConnectionError if
+        the server drops the client's connection during that wait.
+        """
         is_page = urlsplit(target).path in self._pages
         while is_page and not self._rendering.acquire(timeout=0.1):
             with self._lock:

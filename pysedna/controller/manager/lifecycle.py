@@ -59,7 +59,7 @@ class _Stop(Exception):
 class Lifecycle:
     """The threads, the election and the health checks of one manager. The parameters are described in `Manager`.
 
-    :param owner: the manager, which is passed to each lifespan function
+    :param owner: the manager, which is passed to each function that was added with `Manager.lifespan`
     :param controllers: returns the controllers that have been added so far
     """
 
@@ -141,7 +141,7 @@ class Lifecycle:
             self._members.add(self._sharding)
 
     def controller_group(self, needs_leadership: bool = True) -> RunnableGroup:
-        """Return the group that runs a controller."""
+        """Return the group of runnables to which a controller with this `needs_leadership` setting is added."""
         if not needs_leadership:
             return self.others
         return self.leaders if self._sharding is None else self._members
@@ -151,7 +151,7 @@ class Lifecycle:
         return self._sharding.has if needs_leadership and self._sharding is not None else lambda key: True
 
     def gate(self, needs_leadership: bool) -> Gate:
-        """Return the function that raises while the reconciles of a controller must not act."""
+        """Return a function that raises whenever a controller must not start a reconcile or send a request."""
         return self._leader_gate if needs_leadership else self._gate
 
     def add_lifespan(self, function: Lifespan[Any]) -> None:
@@ -212,7 +212,7 @@ class Lifecycle:
             self._caches_started = True
             self._informers.start()
         self.others.start()
-        # A replica on which no controller can work must not take the lease.
+        # Join the election only when a controller has its caches. A replica that cannot work must not take the lease.
         self._wait_for_caches(stop, or_until=self._can_lead)
         self._pause(stop, 0.0)
         if self.campaign is None:
@@ -224,7 +224,8 @@ class Lifecycle:
         self._wait_for_caches(stop)
 
     def _catch_up(self) -> None:
-        self._client.drop_idle_connections()  # if the watches have stalled, idle connections are probably dead too
+        # The watches may have stalled while this replica was on standby. If so, idle connections are probably dead too.
+        self._client.drop_idle_connections()
         self._informers.catch_up()
         self._start_monitor()
 
@@ -268,7 +269,7 @@ class Lifecycle:
         informers, required = self._informers.informers(), self.required_informers()
         if text := _describe_unsynced(required):
             raise ControllerError(text)
-        # A cache that has synced but can no longer be updated may be stale.
+        # Also fail for a cache that has synced but now reports an error, because its content may be stale.
         statuses = [informer.status() for informer in required]
         if text := by_reason((status.name, status.last_error) for status in statuses if status.last_error):
             raise ControllerError(text)
@@ -330,7 +331,7 @@ class Lifecycle:
         return stuck
 
     def _close_runtime(self, timeout: float | None = None) -> list[str]:
-        """Wait for all runnables to end, then exit the lifespans and close the event loop."""
+        """Wait for all runnables to end, then clean up the resources of `Manager.lifespan` and close the event loop."""
         for group in (self.others, self._members, self.leaders):
             group.join()
         self._base_runnables.request_stop()

@@ -1,7 +1,8 @@
 """The manager: runs controllers and other runnables on one client and one set of caches.
 
-This module has the methods that add controllers and runnables. `lifecycle` starts and stops them, `watched` finds their
-informers, and `declarations` collects webhooks, conversions and permissions.
+This module has the methods that add controllers and runnables (background jobs, see `Runnable`). The module `lifecycle`
+starts and stops them, `watched` finds the informers for the controllers' watches, and `declarations` collects webhooks,
+conversions and permissions.
 """
 
 from __future__ import annotations
@@ -68,7 +69,7 @@ class WorkerOptions(TypedDict, total=False):
 
 
 class ReconcilerOptions(WorkerOptions, total=False):
-    """The keywords of `Manager.reconciler` whose types do not depend on the kind."""
+    """The keyword arguments of `Manager.reconciler` whose types do not depend on the reconciled kind."""
 
     manages: Callable[[Object], bool] | None
     owns: Sequence[Kind | Owns]
@@ -102,10 +103,11 @@ class Manager(Declarations):
     :param client: used for all requests; the manager does not close it
     :param name: identifies the manager in logs and thread names
     :param namespaces: the namespaces to cache; None means all. Cluster-scoped kinds are not affected
-    :param leader_election: the election settings. Without them, the manager starts its controllers without an election.
+    :param leader_election: the election settings. With None, the manager starts its controllers without an election.
         With `LeaderElection.sharded`, every replica reconciles a share of the keys
     :param http: "host:port" for /healthz, /readyz and /metrics. Port 0 picks a free port. None disables the endpoints
-    :param graceful_timeout: seconds to wait for runnables on shutdown; 0 does not wait, a negative number has no limit
+    :param graceful_timeout: seconds to wait on shutdown for controllers and other runnables to end. 0 means not to
+        wait, and a negative number means to wait without a limit
     :param resync: seconds after which an object is reconciled again even without an event, with 10% jitter. 0 means
         never. This is a safety net, like controller-runtime's ``SyncPeriod``. To poll, return a ``requeue_after``
     :param registry: the registry for Prometheus metrics, by default a new one. Two managers cannot share a registry
@@ -216,11 +218,11 @@ class Manager(Declarations):
     ) -> Controller:
         """Add a controller that calls ``reconcile(obj, context)`` with a copy of each object that is not being deleted.
 
-        Changes that the function makes to the status are stored afterwards. Other changes are not stored. An exception
-        is recorded as a Warning event. For a custom kind, the library also sets observedGeneration and the Ready
-        condition in the status. If the function raises, Ready reports the exception. Otherwise Ready reflects the
-        readiness of the children, unless the function sets Ready itself. The function may be `async`. Its return value
-        and its exceptions have the same meaning as for a `Reconciler`.
+        After the function has run, its changes to the status of the copy are stored. Its other changes to the copy are
+        not stored. An exception is recorded as a Warning event. For a custom kind, the library also sets
+        observedGeneration and the Ready condition in the status. If the function raises, Ready reports the exception.
+        Otherwise Ready reflects the readiness of the children, unless the function sets Ready itself. The function may
+        be `async`. Its return value and its exceptions have the same meaning as for a `Reconciler`.
 
         :param kind: a model class, or (api_version, kind). With a pair, the functions get dicts
         :param reconcile: makes the actual state match the object's desired state, see `Context.apply_children`
@@ -231,30 +233,30 @@ class Manager(Declarations):
         :param manages: returns whether an object has opted in, based on its labels or annotations. Objects that have
             not opted in are ignored. If an object opts out later, `finalize` is called and the object's children are
             pruned. See docs/howto/opt-in.md
-        :param owns: the kinds of the children, or `Owns`. Only the children of this controller are cached
+        :param owns: the kinds of the children, or `Owns`. Of these kinds, only this controller's children are cached
         :param name: the controller's name. It is also used in the field manager, the finalizer and a label on the
             children, so keep it stable. The default consists of the manager's name, the kind and its group, such as
             "shop.app.example.com"
-        :param adopt: take over objects that an earlier operator or Helm created. An existing object that has no other
-            owner becomes a child as soon as it is desired. An object that already has an owner reference to the
-            reconciled object counts as a child from the start. With adoption, all objects of the kinds in `owns` are
-            cached. The value "controlled" adopts only objects whose controller reference points to the reconciled
-            object
+        :param adopt: take over objects that an earlier operator or Helm created. If `reconcile` declares a child that
+            already exists and has no other owner, the existing object is adopted. An object that already has an owner
+            reference to the reconciled object counts as a child even before it is declared. With adoption, all objects
+            of the kinds in `owns` are cached. The value "controlled" adopts only objects whose controller reference
+            points to the reconciled object
         :param former_finalizers: the finalizers of an earlier operator, which are treated like this reconciler's own
         :param report_status: if False, the library adds nothing to the status. Use this if the status belongs to
             another program or follows its own conventions
         :param forget: called instead of `reconcile` with the key of an object that is gone, has left the cache or
             moves to another replica. Use it to drop the state that this process holds for the object. It needs no
             finalizer, and may be called for a key that never existed
-        :param while_paused: called instead of `reconcile` while the object `is_paused`. Use it to report the pause in a
-            status that follows its own conventions. It should change nothing else
+        :param while_paused: called instead of `reconcile` while the object is paused, see `is_paused`. Use it to report
+            the pause yourself if your status has its own conventions. The function should change nothing but the status
         :param watches: see `controller`
         :param predicates: see `controller`
         :param cache: see `controller`
         :param options: the other keywords of `controller`, such as ``workers`` and ``timeout``
         :raises DuplicateName: another controller has this name
         :raises ManagerStopped: the manager is stopping or has stopped
-        :raises ValueError: `name` is not a label value, or `owns` has a kind twice
+        :raises ValueError: `name` is not a valid label value, or `owns` lists a kind twice
         """
         own, owned = _own_watch(kind, predicates, cache), check_owns(_as_owns(owns))
         name = name or default_name(kind, self.name)
@@ -299,7 +301,7 @@ class Manager(Declarations):
         cache: CacheOptions | None = None,
         **options: Unpack[WorkerOptions],
     ) -> Controller:
-        """Add a controller. Its workers start when its caches have synced and the election is won.
+        """Add a controller. Its workers start when its caches have synced and this replica has won the leader election.
 
         :param name: identifies the controller in logs, metrics and thread names
         :param kind: the model class or (api_version, kind) of the objects to reconcile
@@ -317,9 +319,9 @@ class Manager(Declarations):
         :param rate_limiter: the backoff of failed keys; by default from 5 ms to 1000 s
         :param min_interval: the minimum number of seconds between two reconciles of an object, however often the object
             changes or the reconcile fails
-        :param event_delay: returns the seconds that a key may wait after an event, so that one reconcile handles
-            several events. If several events delay the same key, it is reconciled at the earliest of their times. The
-            function runs in the event handler, so it must be fast
+        :param event_delay: returns how many seconds to wait after an event before its key is reconciled, so that one
+            reconcile handles several events. If several events delay the same key, the delay that ends first applies.
+            The function runs in the event handler, so it must be fast
         :param needs_leadership: if False, the controller runs on every replica and reconciles all keys, even if the
             manager is sharded
         :raises DuplicateName: another controller has this name
@@ -366,7 +368,8 @@ class Manager(Declarations):
         changes outside its metadata and status, or when a new leader is elected.
 
         :param kind: a model class, or (api_version, kind). With a pair, the function gets dicts
-        :param function: called with a copy of the object. Changes to the copy are not stored. See `TaskContext.enqueue`
+        :param function: called with a copy of the object. Changes to the copy are not stored. To have the object
+            reconciled, call `TaskContext.enqueue`
         :param cache: selects which objects of `kind` get a task
         :raises DuplicateName: the kind already has a task with a function of this name
         :raises ManagerStopped: the manager is stopping or has stopped
@@ -394,8 +397,8 @@ class Manager(Declarations):
 
         On every replica, `run` enters the lifespans in order before anything else starts, and exits them after
         everything else has stopped. If the lease is lost, `run` does not wait for the lifespans to exit. An async
-        lifespan runs on the same event loop as the reconciles. If a lifespan raises, the manager stops. Generating
-        manifests does not run the lifespans.
+        lifespan runs on the same event loop as the reconciles. If a lifespan raises, the manager stops. The lifespans
+        are not run when the manager is only used to generate manifests.
 
         :param function: takes the manager and returns a synchronous or asynchronous context manager. To get its value,
             pass the same function to `Context.state`, `AdmissionRequest.state` or `state`
@@ -406,7 +409,7 @@ class Manager(Declarations):
         self._lifecycle.add_lifespan(function)
 
     def state(self, lifespan: Lifespan[T]) -> T:
-        """Return the value of a lifespan, for use in a later lifespan or in a runnable.
+        """Return the value that a lifespan function has yielded, for use in a later lifespan or in a runnable.
 
         :param lifespan: the function that was passed to `lifespan`
         :raises ControllerError: the lifespan is not open
@@ -415,7 +418,7 @@ class Manager(Declarations):
 
     @contextmanager
     def _adding(self, name: str, options: WorkerOptions) -> Iterator[WorkQueue[ObjectKey]]:
-        """Yield the queue for a new controller. The block adds the controller, which is started afterwards."""
+        """Yield the queue for a new controller, which the ``with`` block must create. Then schedule it to run."""
         group = self._lifecycle.controller_group(options.get("needs_leadership", True))
         if group.stop.is_set():
             raise ManagerStopped(f"cannot add controller {name!r}: manager {self.name!r} is stopping")
@@ -474,8 +477,8 @@ class Manager(Declarations):
         :param runnable: runs on its own thread. If it raises, the manager stops
         :param needs_leadership: if False, the runnable runs on every replica
         :param needs_caches: if False, the runnable starts without waiting for the caches, so that one missing CRD does
-            not block it. It should then check `SharedInformer.is_current` before it reads a cache, because the cache of
-            a new leader may be older than the election
+            not block it. The runnable should then check `SharedInformer.is_current` before it reads a cache, because
+            right after an election the cache might not show the last writes of the previous leader
         :raises ManagerStopped: the manager is stopping or has stopped
         """
         group = self._lifecycle.leaders if needs_leadership else self._lifecycle.others
@@ -544,11 +547,12 @@ class Manager(Declarations):
 
     @property
     def leadership(self) -> Leadership:
-        """The term in which this manager leads, for `leaderelection.fenced_update`.
+        """This manager's term of office as the leader, to be passed to `leaderelection.fenced_update`.
 
-        Raises NotLeading before the manager was elected, and always without leader election. Even in a sharded manager,
-        only one replica is the leader. The fencing token then protects the writes of the leader's runnables, but not
-        the writes of reconciles.
+        Raises NotLeading if the manager has not been elected yet, or runs without leader election.
+
+        In a sharded manager, all replicas reconcile, but only one replica is the leader. The term's fencing token then
+        protects the writes of the leader's runnables, but not the writes of reconciles.
         """
         if self._campaign is None:
             raise NotLeading(f"manager {self.name!r} runs without leader election")
@@ -567,8 +571,8 @@ class Manager(Declarations):
         :raises AddressUnavailable: the manager cannot listen on the `http` address
         :raises LeadershipLost: the lease was lost. The manager has not waited for the workers
         :raises ManagerStopped: the manager has been run before
-        :raises RunnableFailed: a runnable or lifespan raised, or a newly elected leader could not bring the caches of
-            any controller up to date
+        :raises RunnableFailed: a runnable or lifespan raised. It is also raised if, after this replica was elected, no
+            controller could bring its caches up to date
         :raises ShutdownTimeout: something was still running after `graceful_timeout`
         """
         self._lifecycle.run(stop)

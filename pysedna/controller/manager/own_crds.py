@@ -1,7 +1,8 @@
 """Finds the operator's own CRDs among the variables of its module. These CRDs are installed before the operator starts.
 
-A module may also hold CRDs that a reconciler applies as children. If we installed such a CRD, the reconciler would
-reject it as an object that it does not own. Uninstalling the operator would also delete the CRD with all its objects.
+A module may also hold CRDs that a reconciler applies as children. If we installed such a CRD beforehand, the reconciler
+would reject the existing CRD because it is not the owner. In addition, uninstalling the operator would delete that
+CRD with all its objects.
 """
 
 from collections.abc import Mapping
@@ -29,7 +30,7 @@ def own_crds(variables: Mapping[str, object], manager: Manager) -> list[Json]:
 
 
 def crds_in(value: object) -> list[Any]:
-    """Return the CRDs in the value of a variable. Return an empty list if the value also contains anything else."""
+    """Return `value` as a list of CRDs, if it is a CRD or a list or tuple of only CRDs. Otherwise return []."""
     items = list(value) if isinstance(value, list | tuple) else [value]
     return items if all(isinstance(item, dict) and item.get("kind") == CRD.kind for item in items) else []
 

@@ -16,7 +16,10 @@ _log.addFilter(redact_record)
 
 
 class Runnable(Protocol):
-    """An object whose `run` blocks until `stop` is set. It may return earlier; an exception stops the manager."""
+    """A background job whose `run` blocks until `stop` is set.
+
+    `run` may also return earlier. If it raises an exception, the manager stops.
+    """
 
     def run(self, stop: threading.Event) -> None:
         """Do the work, on a thread of its own.

@@ -1,11 +1,13 @@
 """`Sharding`: limits the controllers of one replica to the buckets of keys that its `ShardElector` assigns to it.
 
-Gaining a bucket is like winning an election for the bucket's keys. The replica confirms that its caches are current,
+A *bucket* is a shard of the keys: the hash of a key decides which bucket the key is in.
+
+Gaining a bucket is like winning an election for the bucket's keys. The replica confirms that its caches are up to date,
 and then queues the keys as it does at startup. Meanwhile it keeps reconciling its other keys.
 
 To give up a bucket, the replica starts no more reconciles for the bucket's keys and waits for the running ones. It also
-stops the tasks of those keys and forgets their objects. Only then may another replica take the bucket. The replica
-holds all its buckets until one common deadline, which is checked before each request.
+stops the tasks of those keys and forgets their objects. Only then may another replica take the bucket. The replica's
+lease on all its buckets expires at the same time, and this deadline is checked before each request.
 
 The replica also publishes its `Ability` (how much of its work it can do) to the other replicas, so that it gets no
 buckets while it is starting, broken or stopping.
@@ -31,18 +33,18 @@ from workqueue import Clock
 
 _log = logging.getLogger(__name__)
 _POLL = 0.1
-_OFFER_SECONDS = 0.5  # how often all caches are checked to update the replica's ability
+_OFFER_SECONDS = 0.5  # how often the caches are checked, to tell the elector how much work this replica can do
 _WARNING_SECONDS = 30.0
 
 
 class Sharding:
-    """A runnable that applies the elector's bucket assignments. It runs on every replica.
+    """Starts and stops the work on buckets (shards of keys) as the elector assigns them. It runs on every replica.
 
     :param assignments: the queue into which `elector` puts each new assignment
     :param controllers: returns the controllers of the manager
     :param has_healthy_caches: returns whether all required caches have synced and are free of errors
-    :param confirm_caches: blocks until each cache either is up to date with the server, or has been marked as behind,
-        which makes its readers wait
+    :param confirm_caches: checks that each cache is up to date with the server, and blocks during the check. A cache
+        that fails the check is marked as behind, which makes its readers wait
     :param take_lead: starts the runnables of the leader, unless they have already been started
     :param clock: measures how long controllers have been unable to work
     """
@@ -64,7 +66,8 @@ class Sharding:
         self._assignments, self._elector, self._controllers = assignments, elector, controllers
         self._confirm_caches, self._take_lead, self._clock = confirm_caches, take_lead, clock
         self._has_healthy_caches = has_healthy_caches
-        # A bucket passes through the next four sets in order. The special bucket `LEADER` stands for the leadership.
+        # A bucket (a shard of keys) passes through the next four sets in order: newly assigned, waiting for the caches
+        # to be checked, being reconciled, and being given up. The special bucket `LEADER` stands for the leadership.
         self._gained: set[int] = set()
         self._confirming: set[int] = set()
         self._buckets = frozenset[int]()
@@ -83,8 +86,9 @@ class Sharding:
     def offer(self) -> None:
         """Tell the elector how much of its work this replica can do. Thread-safe.
 
-        A cache often fails only for a moment, and moving all buckets would cost more than waiting. So a lower ability
-        is reported only after it has lasted for one lease duration.
+        A lower `Ability` makes this replica's keys move to other replicas. A cache often fails only for a moment, and
+        moving the keys would cost more than waiting. So a lower ability is reported only after it has lasted for one
+        lease duration.
         """
         if self._has_healthy_caches():
             ability = Ability.FULL
@@ -97,13 +101,13 @@ class Sharding:
             self._elector.offer(Ability.NONE if self._is_leaving else self._ability)
 
     def leave(self) -> None:
-        """Take no more buckets, and give up each one as soon as its work has ended. Thread-safe."""
+        """Take no more buckets (shards of keys), and give up each bucket as soon as its work has ended. Thread-safe."""
         with self._lock:
             self._is_leaving = True
             self._elector.offer(Ability.NONE)
 
     def run(self, stop: threading.Event) -> None:
-        """See `Runnable.run`. After `stop` is set, keep handing over buckets until no work is left."""
+        """See `Runnable.run`. After `stop` is set, keep handing keys over to other replicas until no work is left."""
         next_offer = 0.0
         while True:
             with suppress(Empty):
@@ -133,10 +137,11 @@ class Sharding:
         self._next_warning = time.monotonic() + _WARNING_SECONDS
 
     def _check_lead(self) -> None:
-        """Raise if this replica is the leader although another replica has had a higher ability for a lease duration.
+        """Raise if this replica should give up the leadership to a replica whose caches work better.
 
-        The runnables of a leader cannot be started a second time. So giving up the leadership has to end the process,
-        as it does in ordinary leader election.
+        That is the case when another replica has reported a higher `Ability` for a whole lease duration. The runnables
+        of a leader cannot be started a second time, so this replica could never lead again. It therefore ends its
+        process, as a leader does in ordinary leader election.
         """
         now = self._clock.now()
         if not self._has_gained_lead or self._is_leaving or self._ability >= self._elector.highest_ability:
@@ -147,7 +152,7 @@ class Sharding:
             )
 
     def _activate(self) -> None:
-        """Start work on gained buckets, once the caches show everything that the buckets' previous replica wrote."""
+        """Start work on newly assigned buckets of keys, once the caches show all that their previous holder wrote."""
         if self._confirmation is not None and self._confirmation.done():
             self._confirmation.result()
             confirmed, self._confirming, self._confirmation = frozenset(self._confirming), set(), None
@@ -161,7 +166,10 @@ class Sharding:
             self._confirmation = _on_new_thread(self._confirm_caches)
 
     def _drain(self) -> bool:
-        """Release the draining buckets whose work has ended. Return whether a key that we give up is still busy."""
+        """Release each bucket (shard of keys) that we are giving up, if its reconciles and tasks have ended.
+
+        Return whether a reconcile or task is still running for a key that we are giving up.
+        """
         busy = {str(key) for controller in self._sharded() for key in controller.hand_over()}
         drained = self._draining - {bucket_of(key) for key in busy}
         self._draining -= drained

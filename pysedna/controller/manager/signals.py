@@ -1,11 +1,12 @@
 """Turns SIGTERM and SIGINT into a request to stop.
 
 A Python signal handler runs between two instructions of the main thread, which may hold any lock at that moment. So the
-callback must not acquire a lock. The manager passes `SimpleQueue.put` as the callback, which is reentrant.
+callback of `on_signals` must not acquire a lock. The manager passes `SimpleQueue.put`, which is safe as it is
+reentrant.
 
 The previous handlers are restored in a forked child. Otherwise the child would survive the SIGTERM with which
 `multiprocessing` ends its workers. The signals are blocked during the fork, because Python discards signals that reach
-the child before it has started to run.
+the child before the child has started to run.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from contextlib import contextmanager
 SIGNALS = (signal.SIGTERM, signal.SIGINT)
 
 # Module state, because signal handlers belong to the process.
-_restorers: list[Callable[[], None]] = []  # one per active `on_signals`
+_restorers: list[Callable[[], None]] = []  # for each active `on_signals` block, the function that restores the handlers
 _masks: dict[int, set[int]] = {}  # the signal masks of the threads that are forking
 
 
@@ -29,7 +30,8 @@ def on_signals(notify: Callable[[str], object]) -> Iterator[None]:
     """Call `notify` with the name of the first SIGTERM or SIGINT that arrives during the ``with`` block.
 
     The previous handlers are restored when the block ends. A second Ctrl-C interrupts a shutdown that takes too long. A
-    second SIGTERM has no effect, because the `timeout` command always sends the signal twice.
+    second SIGTERM is ignored, because the `timeout` command always sends SIGTERM twice, and that must not cut the
+    shutdown short.
 
     This function does nothing outside the main thread, where Python does not allow signal handlers. `notify` must be
     safe to call from a signal handler.

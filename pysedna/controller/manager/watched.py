@@ -49,7 +49,10 @@ class WatchedKinds:
         return Cache(kind_of(watch.kind), watch, self.informer(watch))
 
     def bind(self, watch: Watch, own: Watch) -> Watch:
-        """Connect `every_object` and `named_by` to their informers. `own` is the watch of the reconciled kind."""
+        """Return `watch` with a map of `every_object` or `named_by` replaced by a function that reads the right cache.
+
+        :param own: the watch of the kind that the controller reconciles
+        """
         if watch.map is every_object:
             return to_all_keys(watch, self.informer(own).lister.keys)
         if not isinstance(watch.map, NamedBy):

@@ -1,7 +1,10 @@
 """Derives permissions from what was added to a manager. No I/O.
 
-Each permit in this module corresponds to a request that the library itself sends. The requests in a user's reconcile
-function cannot be derived, so the user declares them with `Manager.permit`.
+A *permit* says which verbs are needed on a kind. It is turned into `Permission` objects later, when the kind's resource
+name and scope are known.
+
+The permits that this module derives cover the requests that the library itself sends. The requests in a user's
+reconcile function cannot be derived, so the user declares them with `Manager.permit`.
 """
 
 from __future__ import annotations
@@ -27,7 +30,10 @@ _RECORD = ("create", "patch")  # a repeated event is recorded by patching the co
 @checked
 @dataclass(frozen=True, slots=True)
 class Permit:
-    """Verbs on a kind whose resource name and scope are not known yet. For `namespaces`, see `CacheOptions`."""
+    """The verbs that are needed on a kind, before the kind's resource name and scope are known.
+
+    `namespaces` has the same meaning as in `CacheOptions`.
+    """
 
     kind: Kind
     verbs: Sequence[str]
@@ -63,8 +69,9 @@ def declared_permit(
 
 
 def election_permits(lease: ObjectKey, *, sharded: bool) -> Iterator[Permit]:
-    """Yield the permits that leader election needs."""
-    yield Permit(_LEASE, ["create"], lease.namespace)  # RBAC cannot limit "create" by name: it does not see the body
+    """Yield the verbs that leader election needs on the Lease and on Events."""
+    # RBAC cannot limit "create" to one name, because the name is in the request body, which RBAC does not see.
+    yield Permit(_LEASE, ["create"], lease.namespace)
     yield Permit(
         _LEASE, ["get", "watch", "update", *(["patch"] if sharded else [])], lease.namespace, names=[lease.name]
     )
@@ -74,7 +81,7 @@ def election_permits(lease: ObjectKey, *, sharded: bool) -> Iterator[Permit]:
 def controller_permits(
     own: Watch, watches: Sequence[Watch], owns: Sequence[Owns], resources: Resources
 ) -> Iterator[Permit]:
-    """Yield the permits that a controller with these watches needs, apart from the writes of its reconcile."""
+    """Yield the verbs and kinds that a controller with these watches needs, apart from the writes of its reconcile."""
     for watch in (own, *watches):
         # `Context.get` needs "get" when a cache cannot answer. That verb reveals no more than "list" already does.
         yield for_selected(watch.kind, watch, ["list", "watch"] if watch.metadata_only else ["get", "list", "watch"])
@@ -87,6 +94,9 @@ def controller_permits(
 
 
 def for_selected(kind: Kind, options: CacheOptions, verbs: Sequence[str], subresource: str = "") -> Permit:
-    """Return a permit for the objects that `options` select, as far as RBAC can express it."""
+    """Return a permit for `verbs` that is limited to the objects which `options` select, as far as RBAC allows.
+
+    RBAC can limit a permission by namespace and by name, but not by label.
+    """
     name = FieldSelector.parse(str(options.fields or "")).exact("metadata.name")
     return Permit(kind, verbs, options.namespaces, subresource, [name] if name else ())

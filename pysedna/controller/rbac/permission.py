@@ -14,7 +14,8 @@ from informers.support import checked
 
 VERBS = (
     *("get", "list", "watch", "create", "update", "patch", "delete", "deletecollection"),
-    *("approve", "attest", "bind", "escalate", "impersonate", "sign", "use"),  # checked during other requests
+    # The API server checks these verbs as an additional step while it handles a request with another verb.
+    *("approve", "attest", "bind", "escalate", "impersonate", "sign", "use"),
 )
 RBAC_GROUP = "rbac.authorization.k8s.io"
 
@@ -63,7 +64,10 @@ def _has_broader(granted: Collection[Permission], permission: Permission) -> boo
 
 
 def _covering(permission: Permission) -> Iterator[Permission]:
-    """Yield the permissions that cover `permission` by the API server's rules, in which "pods/*" is no wildcard."""
+    """Yield every permission that would grant `permission`, including those with wildcards.
+
+    This follows the API server's rules, in which "pods/*" is not a wildcard.
+    """
     verbs = {permission.verb, "*"}
     if permission.url:
         path = permission.url.rstrip("*")

@@ -39,7 +39,7 @@ class Resources:
         self._without_status = {kind for definition in definitions for kind in _without_status(definition)}
 
     def has_status(self, kind: Kind) -> bool:
-        """Return whether a custom kind has the status subresource. Return True for a kind without a definition."""
+        """Return whether a custom kind has the status subresource. Return True if the kind's CRD was not given."""
         return kind_of(kind) not in self._without_status
 
     def __getitem__(self, kind: Kind) -> GroupResource:

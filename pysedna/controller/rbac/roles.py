@@ -1,8 +1,8 @@
 """The permissions that a controller needs in order to grant a role. No I/O.
 
 Kubernetes prevents privilege escalation. To write or bind a role, a user must hold all of the role's permissions, or
-have the verb ``escalate`` or ``bind`` on the role. Holding the permissions is the lesser privilege, so this module
-prefers it wherever it works.
+have the verb ``escalate`` or ``bind`` on the role. Holding the role's permissions is less powerful than having these
+verbs, so this module asks for the verbs only where it has no other choice.
 """
 
 from __future__ import annotations
@@ -33,14 +33,17 @@ class RolePermit:
     namespace: str | None
 
     def permissions(self, resources: Resources, default_namespaces: Sequence[str] | None) -> Iterator[Permission]:
-        """Yield the permissions for each namespace, even for a cluster-scoped resource, as a Role would list them."""
+        """Yield the needed permissions once for each namespace.
+
+        Even a permission on a cluster-scoped resource gets the namespace, as it does when a Role lists it.
+        """
         namespaces = (default_namespaces or "") if self.namespace is None else self.namespace
         for namespace in [namespaces] if isinstance(namespaces, str) else namespaces:
             yield from (replace(permission, namespace=namespace) for permission in self.needed)
 
 
 def role_permit(obj: object, namespace: str | None = None) -> RolePermit:
-    """Return the permit for a role or a binding, given as a mapping or a model.
+    """Return the permissions needed to create `obj`, which is a role or a binding given as a mapping or a model.
 
     :param namespace: overrides the namespace in the object's metadata
     """

@@ -16,7 +16,7 @@ For an object that is being deleted and has our finalizer, `Finalization.run` ca
 function has finished, we delete the children that cannot be left to the garbage collector, and remove the finalizer.
 
 An object for which `manages` returns False is ignored, unless it has our finalizer. The finalizer shows that the object
-was managed before and has opted out, so the object is finalized like a deleted one.
+was managed before and has now *opted out*. Such an object is finalized as if it had been deleted.
 
 A paused object goes through none of these steps. The module `paused` only reports the pause.
 

@@ -1,4 +1,4 @@
-"""Calls one of the user's functions with its copy of the object and its `Context`."""
+"""Calls one of the user's functions, passing it a copy of the reconciled object and a `Context`."""
 
 from __future__ import annotations
 

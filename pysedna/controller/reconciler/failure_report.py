@@ -36,15 +36,15 @@ class ReportFailure:
 
     def _report(self, error: Exception) -> None:
         obj = self._session.baseline.seen
-        # The library itself retries a conflict that comes from an outdated copy of a child. If such a conflict persists
-        # and is raised to us, the server is really rejecting the write.
+        # A conflict usually means only that we wrote from an outdated copy. For a child, however, the library has
+        # already retried with a fresh copy. So a conflict from a child's write means that the server really rejects it.
         is_rejection = self._children.failures.has_escalated(error)
         stale = isinstance(error, ConflictError) and not error.has_cause("FieldManagerConflict") and not is_rejection
         is_abandoned = stale or results.decide(error).ending is results.Ending.ABANDONED
         # A conflict or a cancellation is not a failure of the object, so it gets no event and no Ready=False. We still
         # save the status changes that the function has made so far.
-        # A temporary error at the end of an opt-out is treated the same way. Our finalizer may already be gone, and
-        # then no later reconcile would clear the reported failure.
+        # We do the same for a temporary error at the end of the cleanup for an object that we no longer manage. Our
+        # finalizer may already be gone, and then no later reconcile would clear the reported failure.
         if is_abandoned or (self._children.pruner.has_pruned_all and is_temporary(error)):
             self._try(self._session.write_without_report)
             return
@@ -63,8 +63,8 @@ class ReportFailure:
             base = self._session.baseline.stored
             write_error = self._try(lambda: self._session.write(failure, Change(base, base)))
         if write_error is not None and isinstance(error, TerminalError):
-            # A TerminalError is not retried, so the failure would never reach the status. Raise the error of the status
-            # write instead, so that the reconcile is retried.
+            # The status write has failed, and a TerminalError is not retried, so the failure would never reach the
+            # status. Raise the error of the status write instead, so that the reconcile is retried.
             raise write_error
 
     def _try(self, write: Callable[[], None]) -> Exception | None:

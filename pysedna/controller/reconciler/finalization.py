@@ -1,4 +1,4 @@
-"""`Finalization`: the steps of one reconcile of an object that is being deleted or has opted out."""
+"""`Finalization`: the steps of one reconcile of an object that is being deleted, or has opted out of being managed."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class Finalization:
             return self._release()
 
     def _wait_for_function(self, result: Result | None) -> Verdict | None:
-        """Return the verdict to report if `finalize` has to be called again, or None if it has finished."""
+        """Return the Ready reason and message if `finalize` has to be called again, or None if it has finished."""
         if result is not None and result.requeue_after is not None:
             return status.FINALIZING
         outcomes = [*self._children.outcomes.values()]
@@ -50,14 +50,18 @@ class Finalization:
         return None
 
     def _delete_children(self, seen: Policy | None) -> Verdict | None:
-        """Delete the children that cannot be left to the garbage collector. Return a verdict if we must wait."""
+        """Delete the children that cannot be left to the garbage collector.
+
+        If we have to wait for a child, return the reason and message for the Ready condition. Otherwise return None.
+        """
         self._owner.check_not_deleted_meanwhile()
-        # The object may have opted in again while `finalize` was running. Ask the server before we delete children.
+        # While `finalize` was running, the object may have changed so that `manages` accepts it again. Read the object
+        # from the server before we delete children.
         live = None if self._owner.latest.is_deleted else self._owner.read_live()
         if live is not None and self._spec.is_managed(live):
             raise Cancelled("the object has opted in again")
         outcomes = [*self._children.outcomes.values()]
-        self._pruner.find_policy(seen, outcomes)  # the function may have created a child
+        self._pruner.find_policy(seen, outcomes)  # called again, because `finalize` may have created a child
         self._pruner.finalize(outcomes)
         if (child := self._pruner.waits_for) is None:
             if self._owner.latest.is_deleted:
@@ -78,5 +82,6 @@ class Finalization:
         elif self._session.is_changed():
             self._session.write(None)
         self._owner.remove_finalizers(self._spec.finalizers)
-        # No deletion event follows an opt-out. Reconcile once more, so that the reconciler drops the object's record.
+        # An object that has only opted out of being managed still exists, so no deletion event follows. Reconcile once
+        # more, so that the reconciler drops its in-memory state for the object.
         return Result(requeue_after=0) if has_opted_out else None

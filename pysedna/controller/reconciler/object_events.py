@@ -2,8 +2,8 @@
 
 Our own writes cause events too. If the status contained a timestamp, each reconcile would write the status and trigger
 the next reconcile. So we drop an event whose resourceVersion came from one of our own writes. Every other event causes
-a reconcile, unless the user's predicates filter it out. If another client has only overwritten our Ready condition,
-the reconcile is delayed.
+a reconcile, unless the user's predicates filter it out. If the only change is that another client has overwritten our
+Ready condition, the reconcile is delayed.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ class ObjectEvents:
         self._delays: TTLCache[ObjectKey, float] = TTLCache(math.inf, _RESET_AFTER, clock.now)
 
     def observe(self, event: Event) -> None:
-        """Record an object's deletion policy, which the cache may no longer show when the object is reconciled."""
+        """Remember the deletion policy that an event shows. The cache might no longer show it during the reconcile."""
         obj = event.object
         if event.new is None:
             self.deletions.pop(obj.uid, None)
@@ -66,18 +66,19 @@ class ObjectEvents:
         """Return whether `event` should queue a reconcile. This predicate also applies the user's predicates."""
         old, new = event.old, event.new
         if new is None:
-            return True  # skip the user's predicates, because a reconcile has to drop the deleted object's record
+            return True  # skip the user's predicates, because a reconcile has to drop our state for the deleted object
         try:
             if self._spec.is_finalizing(new) and (old is None or not self._spec.is_finalizing(old)):
                 return True  # if a predicate hid this event, our finalizer would stay forever
             opts_in_or_out = old is not None and self._spec.is_managed(old) != self._spec.is_managed(new)
         except Exception:  # noqa: BLE001 - `manages` is user code
-            # Reconcile anyway. If `manages` fails for the new state and not only for the old one, the reconcile
-            # reports the error.
+            # `manages` has raised for the old or the new version of the object. Reconcile anyway. If `manages` fails
+            # for the new version, the reconcile reports the error.
             return True
         if pause_changed(event) or opts_in_or_out:
-            # Predicates that filter updates must not hide a change of the pause or of the opt-in. Predicates that
-            # exclude the whole object still apply. So the predicates see the event as an addition.
+            # The object was paused or resumed, or the result of `manages` has changed. Predicates that filter updates
+            # must not hide such a change, but predicates that exclude the whole object still apply. To get both, we
+            # show the event to the predicates as an add event.
             added = Event(EventType.ADD, None, new, event.reason)
             return new.key in self._reconciled or all(predicate(added) for predicate in self._predicates)
         # Ignore the event of our own status or finalizer write. It would trigger a reconcile at once, before
@@ -113,9 +114,10 @@ class ObjectEvents:
 
 
 def _only_reports(old: Object, new: Object) -> bool:
-    """Return whether another writer has changed only what the library reports in the status.
+    """Return whether another client has changed nothing but the parts of the status that the library maintains.
 
-    For a kind without the status subresource, such a write also increments the generation.
+    For a kind without the status subresource, such a write also increments the generation. That increment does not
+    count as another change.
     """
     before, after = status_of(old), status_of(new)
     if old.generation != new.generation:

@@ -22,7 +22,7 @@ def report_pause(owner: OwnerHandle, children: ChildSet, session: StatusSession,
     verdict, result = status.ON_HOLD, None
     if owner.latest.is_deleted:
         verdict = status.DELETION_ON_HOLD
-        # The pause may outlast this process, which would lose the deletion policy that it learned from watch events.
+        # The deletion policy is known from watch events, and would be lost if the operator restarted during the pause.
         # So record the policy on the object now.
         children.pruner.find_policy(seen)
     elif (function := session.shared.spec.while_paused) is not None:

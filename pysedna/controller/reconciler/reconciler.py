@@ -49,12 +49,12 @@ _LOADING = Result(requeue_after=0.1)
 class ObjectReconciler:
     """Runs the functions of `spec` for the objects that `own` selects.
 
-    The attribute `watches` lists the watches that the reconciler's controller needs. The first is `own`, with this
-    class's predicate and observer. It is followed by one watch for each kind in `owns`.
+    The attribute `watches` lists the watches that the reconciler's controller needs. The first watch is `own`, with the
+    predicate and the observer of `ObjectEvents`. It is followed by one watch for each kind in `owns`.
 
     :param queue: the controller's work queue
     :param cache_of: returns the cache for a watch
-    :param verdicts: the verdicts on the Ready condition, which all reconcilers of a manager share
+    :param verdicts: each reconciler's reason and message for the Ready condition, shared within a manager
     """
 
     def __init__(
@@ -92,18 +92,21 @@ class ObjectReconciler:
         self._lock = threading.Lock()
         # Owners that we have finalized, but for which a child may still appear, because a create request that timed out
         # can still take effect. If that child has no owner reference, the garbage collector will not delete it, so we
-        # have to. We also have to delete any child that appears after its owner has opted out.
+        # have to. If the owner has opted out of being managed, we also have to delete a child that has a reference.
         self._awaiting: TTLCache[ObjectKey, Object] = TTLCache(math.inf, _LATE_SECONDS, clock.now)
 
     def count_paused(self, is_ours: KeyFilter) -> int:
         """Return how many of this replica's objects are paused. Thread-safe."""
         paused = self._cache.by_index(self._paused_index, _PAUSED)
-        # Use the records to tell which objects are managed. If we called `manages` here, an exception for one object
-        # would fail the whole metrics scrape.
+        # Count an object as managed if it has an entry in `_records`. If we called `manages` here instead, an exception
+        # for one object would fail the whole metrics scrape.
         return sum(is_ours(obj.key) for obj in paused if self.spec.manages is None or obj.key in self._records)
 
     def drop(self, is_leaving: KeyFilter) -> list[ObjectKey]:
-        """See `Stateful`. The recorded deletion policies are kept, because every replica sees all objects' events."""
+        """Forget the objects whose keys move to another replica, see `Stateful`.
+
+        The recorded deletion policies are kept, because every replica sees the events of all objects.
+        """
         for key in filter(is_leaving, [*self._records]):
             self._forget_unless(key, None)
             try:
@@ -143,8 +146,8 @@ class ObjectReconciler:
         finally:
             if children.needs_another_reconcile():
                 self._queue.add(key)
-            # Remember the owner even after an error. The request that removes the finalizer may have timed out on our
-            # side and still have succeeded.
+            # Remember the owner even after an error, so that we can delete children that appear late. The request that
+            # removes the finalizer may have timed out on our side and still have succeeded.
             if children.pruner.has_pruned_all or (record.unanswered and children.pruner.may_delete_outside):
                 with self._lock:
                     self._awaiting[obj.key] = obj
@@ -178,7 +181,7 @@ class ObjectReconciler:
         return owner, children, StatusSession(owner, children, record, self.shared)
 
     def _read(self, key: ObjectKey, attempt: Attempt) -> Object | None:
-        """Return the object, or None if it is gone. An unmanaged object counts as gone, unless it awaits cleanup."""
+        """Return the object, or None if it is gone or if we neither manage it nor have to finalize it."""
         cache = self._cache
         try:
             cached = cache.informer.lister.get(key)
@@ -186,8 +189,9 @@ class ObjectReconciler:
             raise TerminalError(f"no {cache.kind.kind} can have the key {str(key)!r}: {error}") from None
         if (obj := self._if_ours(cached)) is None:
             return None
-        # Read from the server in two cases. The cache may hold only a part of the object, but the function expects all
-        # of it. Or the cache shows an opt-out, which unlike a deletion may have been undone since.
+        # Read from the server in two cases. First, the cache may hold only a part of the object, but the user's
+        # function expects all of it. Second, the cached object may have opted out of being managed. Unlike a deletion,
+        # an opt-out can be undone, so confirm it before cleaning up.
         if cache.options.is_partial or (self.spec.is_finalizing(obj) and obj.deletion_timestamp is None):
             return self._if_ours(get_live(attempt.client.resource(cache.kind), key))
         return obj
@@ -196,7 +200,7 @@ class ObjectReconciler:
         return obj if obj is not None and (self.spec.is_finalizing(obj) or self.spec.is_managed(obj)) else None
 
     def _forget_unless(self, key: ObjectKey, current: Object | None) -> None:
-        """Drop the record and the verdict for `key`, unless they belong to `current` (the UIDs match)."""
+        """Drop our in-memory state for `key`, unless that state belongs to the object `current` (the UIDs match)."""
         if (record := self._records.get(key)) is not None and (current is None or current.uid != record.uid):
             del self._records[key]
             self.shared.verdicts.forget(record.uid, self.spec.name)
@@ -212,7 +216,7 @@ class ObjectReconciler:
                 self._awaiting.expire()
             owner = self._awaiting.get(key)
             if owner is not None and current is not None and owner.deletion_timestamp is None:
-                del self._awaiting[key]  # the owner has opted in again, or its cleanup is about to be repeated
+                del self._awaiting[key]  # we manage the owner again, or we are about to repeat its cleanup
         if owner is not None and (current is None or current.uid != owner.uid):
             children = ChildSet(OwnerHandle(owner, self.shared.engine, attempt), self._new_record(owner))
             children.pruner.delete_late_children()

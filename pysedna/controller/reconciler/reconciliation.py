@@ -63,14 +63,17 @@ class Reconciliation:
             self._owner.add_finalizer(replacing=former)
 
     def _check_still_managed(self) -> None:
-        """Raise if an earlier write has shown that the object was deleted or has opted out since it was cached."""
+        """Raise Cancelled if the response to one of our writes shows that the object is deleted or now unmanaged."""
         if self._owner.latest.is_deleted:
             raise Cancelled("the object has been deleted")
         if not self._spec.is_managed(self._owner.obj):
             raise Cancelled("the object has opted out")
 
     def _raise_failed_writes(self) -> None:
-        """Raise TemporaryError for failed child writes that the function handled, so logs and metrics show them."""
+        """Raise TemporaryError if child writes have failed, even though the reconcile function has handled them.
+
+        The exception makes the failures visible in logs and metrics.
+        """
         if errors := [error for error in self._children.failures.errors if not _is_expected(error)]:
             raise TemporaryError(redacted(self._owner.attempt, "; ".join(map(str, errors))))
 
@@ -80,7 +83,8 @@ class Reconciliation:
         if not self._spec.reports_status or self._session.function_sets_ready():
             return None
         if unready := first_unready([*children.outcomes.values()]):
-            # Redact only the message. The child's name stays visible, even if a Secret contains it as a host name.
+            # Remove Secret values only from the message, not from the child's name. The name should stay visible even
+            # if it equals a value in a Secret, such as a host name.
             child, state = unready
             message = "; ".join(filter(None, (state.message, self._cause(child, state, stall))))
             return status.not_ready(child, Readiness(state.state, redacted(self._owner.attempt, message)))
@@ -89,8 +93,8 @@ class Reconciliation:
         if not self._spec.owns:
             return None  # the reconciler owns no kinds, so the function has no children left to apply
         # The function returned before applying all children. observedGeneration still advances, and tools such as
-        # kstatus would read an old Ready=True as success for the new spec. So report NotApplied, unless the function
-        # maintains its own Ready condition, or an earlier failure is still unresolved.
+        # kstatus would read an old Ready=True as success for the new spec. So give Ready the reason NotApplied, unless
+        # the function maintains its own Ready condition, or an earlier failure is still unresolved.
         baseline = self._session.baseline
         if status.has_current_ready_of_function(baseline.stored, baseline.seen.generation):
             return None

@@ -1,4 +1,4 @@
-"""`Record`: the `Memory` of an object's children, together with what the reconciler remembers of its status."""
+"""`Record`: what a reconciler remembers about one object's children (see `Memory`) and status between reconciles."""
 
 from __future__ import annotations
 
@@ -19,16 +19,16 @@ class Record(Memory):
     def __init__(self, obj: Object, clock: Clock, *, reports_status: bool) -> None:
         super().__init__(obj.uid, clock)
         self.verdict = verdict_of(status_of(obj))
-        """Our last verdict on the Ready condition. A temporary server error does not replace it."""
+        """Our last reason and message for the Ready condition. A temporary server error leaves this value unchanged."""
         self.has_applied_all = _has_applied_all(obj) if reports_status else None
         self.stall: Stall | None = None
-        """The unready workload that our last verdict reported, with the cause found in its pods."""
+        """The unready workload that our last Ready condition reported, with the cause that we found in its pods."""
         self.unsaved: Change | None = None
         """The function's changes to the status, if a temporary error kept the server from storing them."""
         self.left: Sequence[ChildId] = ()
         """The children that are no longer desired but were not deleted, and that we have already warned about."""
         self.pause: Verdict | None = self.verdict
-        """If this is a pause verdict, the event that reports the pause has already been recorded."""
+        """If this value has the reason Paused, we have already recorded the Kubernetes event that reports the pause."""
         self.status_error: type[Exception] | None = None
         """The type of the error of the last failed status write. A repeated error is not logged as a warning again."""
 

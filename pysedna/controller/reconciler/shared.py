@@ -14,8 +14,9 @@ from pysedna.controller.reconciler.verdicts import Verdicts
 class Shared:
     """The settings of a reconciler, and the state that does not belong to one object.
 
-    :param verdicts: the verdicts on the Ready condition, which all reconcilers of the manager share
-    :param warned: the fields outside the status for which we have already logged that the function's change is ignored
+    :param verdicts: each reconciler's reason and message for the Ready condition, shared within the manager
+    :param warned: the fields outside the status that the user's function has changed. Such changes are ignored, and we
+        warn only once for each field
     :param finds_causes: whether to inspect the pods of an unready workload and add the cause to the Ready message
     """
 

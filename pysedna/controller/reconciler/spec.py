@@ -62,7 +62,10 @@ class ReconcilerSpec:
 
     @cached_property
     def reports_status(self) -> bool:
-        """Whether the library adds its report to the status. A built-in kind's status is left to its own controller."""
+        """Whether the library adds its conditions and observedGeneration to the status.
+
+        The status of a built-in kind is left to that kind's own controller.
+        """
         return self.report_status and is_custom(self.kind) and has_status(self.kind)
 
     @property
@@ -74,12 +77,13 @@ class ReconcilerSpec:
     def needs_finalizer(self) -> bool:
         """Whether every managed object gets our finalizer.
 
-        `manages` needs the finalizer too. After an opt-out, it is the only record that we managed the object.
+        The option `manages` needs the finalizer too. Once `manages` returns False for an object, the finalizer is the
+        only record that we managed the object.
         """
         return self.finalize is not None or self.manages is not None
 
     def is_managed(self, obj: Object) -> bool:
-        """Return whether `obj` has opted in, or True if there is no `manages`. Raises whatever `manages` raises."""
+        """Return the result of `manages` for `obj`, or True without that option. Raises whatever `manages` raises."""
         result = self.manages is None or self.manages(obj)
         # Require a real bool. If `manages` lacks a `return`, its None would count as False and prune the children of
         # all objects. If `manages` is async, its coroutine would count as True.
@@ -87,24 +91,26 @@ class ReconcilerSpec:
         return result
 
     def has_opted_out(self, obj: Object) -> bool:
-        """Return whether `manages` returns False for `obj`. An exception in `manages` does not count as an opt-out."""
+        """Return whether `manages` returns False for `obj`. If `manages` raises, the result is False."""
         try:
             return not self.is_managed(obj)
         except Exception:  # noqa: BLE001 - an error in user code must not block the deletion of the object
             return False
 
     def is_finalizing(self, obj: Object) -> bool:
-        """Return whether `obj` waits for our cleanup, because it is being deleted or has opted out."""
+        """Return whether `obj` waits for our cleanup, because it is being deleted or `manages` now rejects it."""
         if not (finalizers := obj.finalizers):
             return False
         is_deleted = obj.deletion_timestamp is not None
         if finalizer_of(self.name) in finalizers:
-            return is_deleted or not self.is_managed(obj)  # a failing `manages` must not block a deletion
-        # A former finalizer does not prove that the object was ours: all operators built on kopf use the same one.
+            # Check for a deletion first, so that an exception in `manages` cannot block the deletion.
+            return is_deleted or not self.is_managed(obj)
+        # A finalizer from `former_finalizers` does not prove that the object was ours, because all operators built on
+        # kopf use the same finalizer. So also ask `manages`.
         return is_deleted and not self.finalizers.isdisjoint(finalizers) and self.is_managed(obj)
 
     def permits(self, options: CacheOptions, resources: Resources) -> Iterator[Permit]:
-        """Yield the permits that the library's own writes need. `options` select the reconciled objects."""
+        """Yield the RBAC permissions that the library's own requests need. `options` select the reconciled objects."""
         if is_custom(self.kind) and has_status(self.kind):
             yield for_selected(self.kind, options, ["patch"], "status" if resources.has_status(self.kind) else "")
         if (

@@ -22,7 +22,8 @@ _FINALIZING, _NOT_APPLIED, _PAUSED = "Finalizing", "NotApplied", "Paused"
 # The worst reason comes first.
 _REASONS = (_PAUSED, *_FAILURES, _CHILD_FAILED, _CHILD_NOT_READY, _FINALIZING, _NOT_APPLIED, _CHILDREN_READY)
 CONDITIONS, GENERATION, CONDITION_GENERATION = "conditions", "observedGeneration", "conditions.observedGeneration"
-# Stands for the library's three conditions. CONDITIONS alone only lets it set lastTransitionTime in other conditions.
+# A pseudo field that stands for the library's three conditions: Ready, ChildrenLeft and ChildrenPaused. With CONDITIONS
+# but without VERDICTS, the library only sets lastTransitionTime in the conditions that the user's function has set.
 VERDICTS = "its own conditions"
 REPORTED_FIELDS = frozenset({CONDITIONS, GENERATION, CONDITION_GENERATION, VERDICTS})
 MESSAGE_LIMIT = 1024
@@ -36,12 +37,12 @@ class Verdict(NamedTuple):
 
     @property
     def is_failure(self) -> bool:
-        """Whether the verdict reports an exception."""
+        """Whether the reason says that the reconcile has raised an exception."""
         return self.reason in _FAILURES
 
     @property
     def is_lasting(self) -> bool:
-        """Whether the verdict reports a failure that stays until a later reconcile applies the children."""
+        """Whether the reason is a failure that stays in the condition until a later reconcile applies the children."""
         return self.reason in (RECONCILE_FAILED, _CHILD_FAILED)
 
 
@@ -57,7 +58,8 @@ DELETION_ON_HOLD = Verdict(_PAUSED, f"the deletion waits until the annotation {P
 class Report:
     """What the library reports in its conditions after a reconcile.
 
-    :param ready: the verdict for Ready. With None, Ready stays as it is, unless it reports an earlier failure or pause
+    :param ready: the reason and message for Ready. With None, Ready stays as it is, except that a Ready condition about
+        an earlier failure or pause is removed
     :param left: the children that are no longer desired but were not deleted, or None if they are not known
     :param paused: the children that are paused, or None if they are not known
     """
@@ -69,13 +71,13 @@ class Report:
 
 
 def not_ready(child: ChildId, state: Readiness) -> Verdict:
-    """Return the owner's verdict for a child that has failed or is not ready."""
+    """Return the reason and message of the owner's Ready condition for a child that has failed or is not ready."""
     reason, verb = (_CHILD_FAILED, "has failed") if state.state == "Failed" else (_CHILD_NOT_READY, "is not ready")
     return Verdict(reason, f"{child} {verb}{': ' if state.message else ''}{state.message}"[:MESSAGE_LIMIT])
 
 
 def worst(verdicts: Iterable[Verdict]) -> Verdict | None:
-    """Return the most severe verdict. It is the one reported if several reconcilers share the Ready condition."""
+    """Return the verdict with the most severe reason, to report in a Ready condition that reconcilers share."""
     return min(verdicts, key=lambda verdict: (_REASONS.index(verdict.reason), verdict.message), default=None)
 
 
@@ -87,19 +89,19 @@ def describe_left(children: Sequence[ChildId]) -> str:
 def with_report(
     status: Json, stored: Json, report: Report | None, *, fields: Collection[str], generation: int, now: str
 ) -> Json:
-    """Return `status` with the library's report added.
+    """Return `status` with observedGeneration, the conditions in `report`, and lastTransitionTime values added.
 
-    Conditions are never reordered. Some kinds use their conditions as a log, and append an entry for each change. So if
-    a condition type occurs more than once, Ready is not added.
+    Conditions are never reordered. Some kinds use their conditions as a log, and append an entry for each change. We
+    recognize such a log by a condition type that occurs more than once, and do not add Ready to it.
 
     :param stored: the status that is currently on the server
     :param fields: the members of `REPORTED_FIELDS` that the kind supports
     """
-    # If the kind cannot store our Ready condition, we cannot report NotApplied. Then keep the old observedGeneration,
-    # as the only sign that the children have not been applied.
+    # If the kind cannot store our Ready condition, we cannot report the reason NotApplied. In that case, keep the old
+    # observedGeneration, which is then the only sign that the children have not been applied.
     is_silent = report is not None and report.ready == NOT_APPLIED and not {CONDITIONS, VERDICTS} <= {*fields}
-    # While an object is paused, edits of its spec are not applied, so observedGeneration stays. If the object was
-    # created paused, write 0, because kstatus treats a missing observedGeneration as success.
+    # While an object is paused, edits of its spec are not applied, so observedGeneration must not advance. If the
+    # object was created paused, write 0, because kstatus treats a missing observedGeneration as success.
     is_paused = report is not None and report.ready in (ON_HOLD, DELETION_ON_HOLD)
     observed = stored.get(GENERATION, 0) if is_paused else generation
     result = status | ({GENERATION: observed} if GENERATION in fields and not is_silent else {})
@@ -108,7 +110,8 @@ def with_report(
         return result
     stamp = {GENERATION: generation} if CONDITION_GENERATION in fields else {}
     is_history = len({condition["type"] for condition in conditions}) < len(conditions)
-    # If this object cannot hold our conditions, remove those that we wrote earlier. Otherwise they would stay forever.
+    # If we cannot maintain our conditions in this object, remove the conditions that we wrote earlier. Otherwise they
+    # would stay forever.
     if report is not None and (is_history or VERDICTS not in fields):
         conditions = [each for each in conditions if not (each["type"] == READY and is_ours(each))]
         conditions, report = _with_children(conditions, Report(report.reconciler, left=(), paused=())), None
@@ -133,7 +136,7 @@ def is_ours(ready: Json | None) -> bool:
 
 
 def verdict_of(status: Json) -> Verdict | None:
-    """Return the verdict in a stored status, or None if the status has no Ready condition written by the library."""
+    """Return the reason and message of the Ready condition, or None unless the library has written that condition."""
     ready = ready_of(status)
     return Verdict(ready["reason"], str(ready.get("message", ""))) if ready is not None and is_ours(ready) else None
 
@@ -149,7 +152,7 @@ def has_current_ready_of_function(status: Json, generation: int) -> bool:
 
 
 def only_replaces_verdict(old: Json, new: Json) -> bool:
-    """Return whether the only difference between `old` and `new` is that our Ready was replaced or removed."""
+    """Return whether `new` differs from `old` only in that the library's Ready condition was replaced or removed."""
     if not is_ours(ready_of(old)) or ready_of(old) == ready_of(new):
         return False
     rest = [
@@ -171,7 +174,8 @@ def _with_ready(conditions: list[Json], stored: Json | None, verdict: Verdict | 
     if verdict is not None:
         value = "Unknown" if verdict.reason in (_NOT_APPLIED, _PAUSED) else str(verdict == ALL_READY)
         return _with(conditions, {"type": READY, "status": value, **verdict._asdict()})
-    # We have no verdict, so this reconcile has not failed. Remove our report of an earlier failure or pause.
+    # We have nothing to report in Ready. A failed reconcile always reports its error, so this reconcile has not failed.
+    # Remove a Ready condition in which we reported an earlier failure or pause.
     return [each for each in conditions if each != stored or each.get("reason") not in (*_FAILURES, _PAUSED)]
 
 

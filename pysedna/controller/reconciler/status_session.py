@@ -40,7 +40,10 @@ _STATUS_SECONDS = 5.0  # time allowed for writing the status, even if the reconc
 
 
 class StatusSession:
-    """Creates the function's copy of the object, and stores the copy's status together with the library's report."""
+    """Creates the copy of the object for the user's function, and stores the status of that copy.
+
+    The status is stored together with the conditions that the library maintains, such as Ready.
+    """
 
     def __init__(self, owner: OwnerHandle, children: ChildSet, record: Record, shared: Shared) -> None:
         self.shared, self.record = shared, record
@@ -51,7 +54,8 @@ class StatusSession:
     def store_unsaved(self) -> None:
         """Store the status changes that the previous reconcile could not save.
 
-        The status may record steps that the function has completed. Without them, the function would repeat the steps.
+        The status may record steps that the user's function has completed. If those changes were lost, the function
+        would repeat the steps.
         """
         if (change := self.record.unsaved) is not None:
             self.baseline = Baseline(self._owner.obj, change.old, change.old)
@@ -66,16 +70,16 @@ class StatusSession:
         return self._subject
 
     def change(self) -> Change:
-        """Return what the function has changed in the status and not yet saved."""
+        """Return what the user's function has changed in the status and not yet saved."""
         return self.baseline.change(self.baseline.decoded if self._subject is None else self._subject.status())
 
     def is_changed(self) -> bool:
-        """Return whether the function has made changes to the status that are not yet saved."""
+        """Return whether the user's function has made changes to the status that are not yet saved."""
         change = self.change()
         return change.old != change.new
 
     def function_sets_ready(self) -> bool:
-        """Return whether the function has set the Ready condition itself, so that the library must leave it alone."""
+        """Return whether the user's function has set the Ready condition, which the library must then leave alone."""
         has_done_all = self._children.is_complete or not self.shared.spec.owns
         return self._subject is not None and self._subject.sets_ready(or_keeps=has_done_all)
 
@@ -104,7 +108,11 @@ class StatusSession:
         return written
 
     def write(self, verdict: Verdict | None, change: Change | None = None) -> None:
-        """Store the function's status changes together with the library's report. If given, store `change` instead."""
+        """Store the status changes of the user's function, together with the conditions that the library maintains.
+
+        :param verdict: the reason and message for the Ready condition
+        :param change: a change to store in place of the function's changes
+        """
         spec, owner, left = self.shared.spec, self._owner, self._children.pruner.left
 
         def report() -> Report:
@@ -125,12 +133,15 @@ class StatusSession:
             self.record.status_error = None
 
     def write_pause(self, verdict: Verdict) -> None:
-        """Report a pause. All reconcilers of the object come to the same verdict, so there is nothing to combine."""
+        """Report in the Ready condition that the object is paused.
+
+        All reconcilers of the object report the same pause, so their verdicts need not be combined as in `write`.
+        """
         report = Report(self.shared.spec.name, verdict if self.shared.spec.reports_status else None)
         self._store(self.change(), lambda: report, self._attempt.client)
 
     def write_without_report(self) -> None:
-        """Store only the function's status changes, if there are any. Used when the reconcile did not finish."""
+        """Store the function's status changes, if any, without the library's conditions. For unfinished reconciles."""
         if self.is_changed():
             self._store(self.change(), None, self._attempt.client_for(_STATUS_SECONDS))
 
@@ -165,7 +176,8 @@ class StatusSession:
         return None if before == after or desired == stored else {"status": merge_patch(stored, desired)}
 
     def _warn_of_remaining_children(self, left: Sequence[ChildId]) -> None:
-        # Warn only once. After a restart the record is empty, but the stored condition shows that we have warned.
+        # Warn only once. After a restart `record.left` is empty, but the stored ChildrenLeft condition then shows that
+        # we have already warned.
         if left and left != self.record.left and status.describe_left(left) not in str(status_of(self.baseline.seen)):
             self._owner.warn(status.CHILDREN_LEFT, status.describe_left(left))
         self.record.left = left

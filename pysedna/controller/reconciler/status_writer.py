@@ -25,7 +25,11 @@ _CHECKED_WRITES = 4
 
 
 Reporter = Callable[[], Report]
-"""Returns the report. It is called again after a conflict, because another reconciler may have changed its verdict."""
+"""A function that returns what the library reports in its conditions.
+
+The function is called again after a conflict, because another reconciler that shares the Ready condition may have
+changed its reason and message.
+"""
 
 
 class Change(NamedTuple):
@@ -72,7 +76,10 @@ def is_temporary(error: Exception) -> bool:
 
 
 class ReportedFields:
-    """The members of `status.REPORTED_FIELDS` that one reconciler writes, minus those that the schema rejects."""
+    """The status fields that the library writes for one reconciler, out of `status.REPORTED_FIELDS`.
+
+    A field is removed from `names` once the kind's schema turns out to reject it.
+    """
 
     def __init__(self, reconciler: str, fields: Collection[str]) -> None:
         self.names = frozenset(fields)
@@ -109,7 +116,10 @@ class StatusWriter:
     is_custom: bool
 
     def write(self, change: Change, report: Reporter | None) -> None:
-        """Store `change` and `report`. If the schema rejects the report, the change is stored without it."""
+        """Store the function's status changes (`change`) together with the library's conditions (`report`).
+
+        If the schema rejects what the library adds to the status, `change` is stored without those additions.
+        """
         fields = self.fields.names
         try:
             self._write(change, report, fields)
@@ -209,11 +219,11 @@ def _with_report(
     *,
     has_subresource: bool,
 ) -> Json:
-    """Return the status `changed` with the report added.
+    """Return the status `changed` with the library's conditions (`report`) and observedGeneration added.
 
     `seen` is the version of the object that the function received, and `current` is the latest version.
     """
-    # Without a report the reconcile has not finished, so observedGeneration must not advance yet.
+    # `report` is None if the reconcile has not finished. In that case, observedGeneration must not advance yet.
     fields = {*fields} - ({status.GENERATION} if report is None else set())
     dated = partial(status.with_report, changed, stored, report, now=rfc3339(time.time()))
     if has_subresource:
@@ -222,7 +232,7 @@ def _with_report(
     # observedGeneration, each write by another client would make us write again, and our write would in turn make that
     # client's conditions outdated. So leave observedGeneration out of the conditions.
     fields -= {status.CONDITION_GENERATION}
-    # The spec has changed during the reconcile. Report the generation that the function has seen.
+    # If the spec has changed during the reconcile, report the generation that the user's function has seen.
     if content_of(current) != content_of(seen):
         return dated(fields=fields, generation=seen.generation)
     # If the status has to be written, the write itself increments the generation. So report the incremented generation.
@@ -247,7 +257,7 @@ def _rejected_fields(error: InvalidError) -> set[str]:
 
 
 def _required_but_empty(error: InvalidError, model: Json, sent: Json) -> Json:
-    """Return the empty lists and maps of `model` that `error` reports as required. Normally they are not sent."""
+    """Return the empty lists and maps of `model` that `error` reports as required. We normally omit empty values."""
     causes = [cause for cause in error.causes if cause.get("reason") == "FieldValueRequired"]
     names = {cause.get("field", "").removeprefix("status.") for cause in causes}
     return {name: model[name] for name in names - sent.keys() if model.get(name) in ([], {})}

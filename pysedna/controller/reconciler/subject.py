@@ -1,4 +1,4 @@
-"""`Subject`: the copy of an object that a reconcile gets, and what the reconcile has changed in it. No I/O."""
+"""`Subject`: the copy of an object that the user's function receives, and the function's changes to it. No I/O."""
 
 from __future__ import annotations
 
@@ -32,8 +32,8 @@ def has_status(kind: Kind) -> bool:
 class Subject:
     """A decoded copy of an object. The attribute `model` is an instance of `kind`, or a dict.
 
-    The object may itself be a child of another object. Our tracking labels and annotations are removed from the copy,
-    because reconcile functions often copy an object's labels to selectors and pods.
+    The object may itself be a child of another object, and then has our tracking labels and annotations. They are
+    removed from the copy, because reconcile functions often copy an object's labels to selectors and pods.
 
     :raises UndecodableObject: the object does not match the class `kind`
     """
@@ -87,8 +87,8 @@ def _decode(obj: Object, kind: Kind) -> Any:
             return from_object(obj, kind)
         data = obj.to_dict()
     except MalformedObjectError as error:
-        # Remove the repr from the message, because it contains the resourceVersion. The message is stored in the
-        # status, so it would otherwise change with every status write.
+        # Remove the object's repr from the message, because the repr contains the resourceVersion. The message is
+        # stored in the status, so with the resourceVersion in it, each status write would change the message again.
         raise UndecodableObject(str(error).replace(repr(obj), f"cannot decode {obj.key}")) from None
     return data | {"status": data.get("status") or {}}
 

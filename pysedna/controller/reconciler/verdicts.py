@@ -10,19 +10,19 @@ from pysedna.controller.reconciler.status import Verdict, worst
 
 
 class Verdicts:
-    """The last verdict of each reconciler on each object. Thread-safe."""
+    """The last verdict (reason and message for the Ready condition) of each reconciler on each object. Thread-safe."""
 
     def __init__(self) -> None:
         self.selects: dict[str, Callable[[Object], bool]] = {}
         """For each reconciler, a function that returns whether the reconciler's cache selects an object.
 
-        If a reconciler no longer selects an object, its last verdict on that object is stale and is ignored.
+        If a reconciler no longer selects an object, what it last reported for that object is stale and is ignored.
         """
         self._lock = threading.Lock()
         self._verdicts: dict[str, dict[str, Verdict]] = {}  # by uid and reconciler
 
     def combine(self, obj: Object, reconciler: str, verdict: Verdict | None) -> Verdict | None:
-        """Record a reconciler's verdict, and return the most severe verdict of all reconcilers on `obj`."""
+        """Record what one reconciler reports for Ready, and return the worst report of any reconciler on `obj`."""
         if verdict is None:
             self.forget(obj.uid, reconciler)
         with self._lock:
@@ -32,7 +32,7 @@ class Verdicts:
             return worst(each for name, each in verdicts.items() if name == reconciler or self.selects[name](obj))
 
     def forget(self, uid: str, reconciler: str) -> None:
-        """Drop the verdict of a reconciler."""
+        """Drop the reason and message that a reconciler has recorded for the object with this uid."""
         with self._lock:
             verdicts = self._verdicts.get(uid, {})
             verdicts.pop(reconciler, None)

@@ -27,8 +27,8 @@ def webhook_configurations(
     """Return the mutating and the validating webhook configuration. A configuration without webhooks is left out.
 
     If the webhooks are served behind a Service, the webhooks for built-in kinds skip kube-system and the namespace of
-    the Service, unless `namespaces` lists them. Otherwise an unavailable webhook could block the creation of its own
-    pods, or of the pods that provide the pod network.
+    the Service. Without this exception, an unavailable webhook could block the creation of its own pods, or of the pods
+    that provide the pod network. To cover these namespaces anyway, list them in `namespaces`.
 
     :param webhooks: the result of `Manager.webhooks`
     :param name: the name of both configurations

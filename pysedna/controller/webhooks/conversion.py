@@ -51,7 +51,11 @@ class Conversion:
 
 
 def check_addition(conversions: Iterable[Conversion], new: Conversion) -> None:
-    """Raise ValueError if `new` would give its kind a second hub, or its spoke a second conversion."""
+    """Raise ValueError if `new` conflicts with one of the existing `conversions`.
+
+    A kind can have only one hub (the version that all others convert to and from), and only one conversion for each
+    other version.
+    """
     name = _name(new.hub)
     for known in _of_kind(conversions, name):
         if _version(known.hub) != _version(new.hub):
@@ -78,7 +82,7 @@ def with_conversion_webhook(
 
 
 def check_conversions(definitions: Iterable[Mapping[str, Any]], conversions: Sequence[Conversion]) -> None:
-    """Raise ValueError if a CRD version lacks a conversion that it needs, or if a converted version is in no CRD."""
+    """Raise ValueError if a CRD version lacks a conversion that it needs, or a conversion's version is in no CRD."""
     by_name = {_defined_name(definition): definition for definition in definitions}
     for conversion in conversions:
         if _name(conversion.hub) not in by_name:
@@ -108,9 +112,10 @@ def needs_conversion(definition: Mapping[str, Any]) -> bool:
 
 
 def convert(obj: Json, api_version: str, conversions: Iterable[Conversion]) -> Json:
-    """Return `obj` converted to another version, through the hub if neither version is the hub. `obj` is not changed.
+    """Return `obj` converted to `api_version`. `obj` itself is not changed.
 
-    Exceptions from the conversion functions propagate.
+    All conversions lead to or from one version, the hub. If neither version is the hub, the object is converted in two
+    steps, through the hub. Exceptions from the conversion functions propagate.
 
     :raises LookupError: there is no conversion for one of the versions
     :raises MalformedObjectError: the object, or what a function returns, does not match its class
@@ -170,7 +175,7 @@ def _call(function: Callable[[Any], Any], obj: Json, source: type, target: type)
     before = encode(argument)
     returned = function(argument)
     called = getattr(function, "__name__", "the conversion function")
-    if returned.__class__ is not target:  # a subclass may be another version
+    if returned.__class__ is not target:  # not isinstance, because a subclass may be the model of another version
         raise TypeError(f"{called} must return a {target.__name__}, got {type(returned).__name__}")
     result = encode(returned)
     result["metadata"] = _metadata(obj, before, to_json(argument), result)
@@ -186,10 +191,11 @@ def _call(function: Callable[[Any], Any], obj: Json, source: type, target: type)
 
 
 def _metadata(obj: Json, before: Json, after: Json, result: Json) -> Json:
-    """Return the metadata of `obj` with the function's changes to labels and annotations.
+    """Return the metadata of `obj`, with the conversion function's changes to labels and annotations.
 
-    The API server allows a conversion to change no other metadata. `before` and `after` are the function's argument
-    before and after the call. They lack any metadata that the argument's class does not declare.
+    The API server allows a conversion to change no other metadata. `before` and `after` are the conversion function's
+    argument before and after the call, and `result` is its return value. `before` and `after` lack any metadata that
+    the argument's class does not declare.
     """
     metadata = dict(obj.get("metadata", {}))
     for field in ("labels", "annotations"):

@@ -1,8 +1,8 @@
 """Converts partial objects, which lack required fields and so cannot be passed to a conversion function. No I/O.
 
 The API server sends a partial object when a client switches to another version in a server-side apply. To find out
-which fields to delete, the server removes the fields that the client applied before, and has the rest converted (see
-``Updater.prune`` in structured-merge-diff).
+which fields to delete, the server removes the fields that the client applied before, and sends the rest of the object
+to the conversion webhook (see ``Updater.prune`` in structured-merge-diff).
 """
 
 from __future__ import annotations
@@ -16,10 +16,10 @@ _HEADER = ("apiVersion", "kind", "metadata")
 
 
 def convert_partial(obj: Json, source: Json, target: Json) -> Json | None:
-    """Return the metadata of a partial object, and those of its fields that both schemas have.
+    """Convert an object that lacks required fields, by keeping its metadata and the fields that both schemas have.
 
-    Returns None if the object is not partial, or if a value would be lost. Parts of the status may be lost, because
-    the controller restores them.
+    Returns None if the object has all required fields, or if the conversion would lose a value. Losing parts of the
+    status is accepted, because the controller restores them.
     """
     if not _lacks_required(obj, source):
         return None

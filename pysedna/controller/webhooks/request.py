@@ -15,7 +15,7 @@ Operation = Literal["CREATE", "UPDATE", "DELETE"]
 
 
 class Denial(NamedTuple):
-    """One reason to deny a request. `field` is empty if the request is forbidden whatever the object contains."""
+    """One reason to deny a request. `field` is the path of the invalid field, or empty if no field is to blame."""
 
     field: str
     message: str
@@ -37,8 +37,11 @@ class AdmissionRequest(Generic[T]):
     operation: Operation = "CREATE"
     """CREATE, UPDATE (which includes patches) or DELETE."""
     old: T | None = field(default=None, repr=False)
-    """The stored object during an UPDATE, otherwise None. It is also None if the stored object does not match its
-    class, so that an update can still repair such an object."""
+    """The stored object during an UPDATE, otherwise None.
+
+    If the stored object does not match its model class, `old` is None as well. The update is then checked like a new
+    object, so that it can still repair the stored one.
+    """
     namespace: str = ""
     """The namespace of the object; empty for a cluster-scoped kind."""
     user: str = ""
@@ -52,10 +55,12 @@ class AdmissionRequest(Generic[T]):
     warnings: list[str] = field(default_factory=list)
     """The message of each call of `warn`."""
     lifespans: Values = field(default_factory=dict, repr=False)
-    """What `state` returns for each lifespan."""
+    """The value of each function that was passed to `Manager.lifespan`. `state` looks its argument up here."""
 
     def state(self, lifespan: Lifespan[V]) -> V:
-        """Return the value of a lifespan. A webhook runs on a thread, so it cannot await async methods of the value.
+        """Return the value that a lifespan function has yielded, such as a connection pool.
+
+        A webhook function runs on a thread, so it cannot await async methods of that value.
 
         :param lifespan: the function that was passed to `Manager.lifespan`
         :raises ControllerError: the function was not passed to `Manager.lifespan`, or the manager is not running

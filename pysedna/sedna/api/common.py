@@ -36,8 +36,9 @@ Int64: TypeAlias = Annotated[int, Meta(ge=0, extra_json_schema={"format": "int64
 ConditionStatus: TypeAlias = Literal["True", "False", "Unknown"]
 OpenObject: TypeAlias = Annotated[dict[str, Any], Meta(extra_json_schema=_OPEN)]
 
-# Only the API server checks this constraint, not the decoder. So an object that was stored under another CRD, such as
-# Sedna's own, can still be decoded, and its controller reports the problem in a condition.
+# Only the API server checks that a list with this annotation is not empty; the decoder does not. An object with an
+# empty list may have been stored under a more lenient CRD, such as Sedna's own. That object can still be decoded, so
+# its controller can report the problem in a condition.
 NOT_EMPTY = Meta(extra_json_schema={"minItems": 1})
 
 PodTemplate: TypeAlias = Annotated[dict[str, Any], Meta(extra_json_schema=pod_template.SCHEMA)]
@@ -70,7 +71,10 @@ class KeyValue(Base, frozen=True, kw_only=True):
 
 
 class HardExampleMining(Base, frozen=True, kw_only=True):
-    """How a worker detects hard examples: an algorithm of the worker's library, and its parameters."""
+    """The algorithm with which a worker detects hard examples, which are inputs that its model is unsure about.
+
+    `name` selects an algorithm of the worker's library, and `parameters` are passed to that algorithm.
+    """
 
     name: Annotated[str, Meta(min_length=1)]
     parameters: list[KeyValue] | None = None
@@ -89,7 +93,7 @@ class Condition(Base, frozen=True, kw_only=True):
 
 
 class ReferenceCondition(Condition, frozen=True, kw_only=True):
-    """A condition of a Model or Dataset. The type Ready is False while the URL, Secret or data is unusable."""
+    """A condition of a Model or Dataset. The condition Ready is False while the URL, Secret or data is unusable."""
 
 
 class DisconnectedNode(Base, frozen=True, kw_only=True):

@@ -4,9 +4,9 @@ The group, names, short names and fields are the same as in Sedna, so existing m
 Sedna's CRDs, these definitions keep the metadata of pod templates, restrict values with ranges and enums, and put all
 kinds in the category `sedna` (`kubectl get sedna`).
 
-`kubectl get` shows whether an object works and, if it does not, the reason. `kubectl get -o wide` also shows what to do
-about it. The schemas of pod templates are not expanded, so each definition takes only a few kilobytes and fits into the
-annotation that `kubectl apply` writes.
+`kubectl get` shows whether an object works and, if it does not, the reason. `kubectl get -o wide` also shows a message
+that says what to do. The definitions do not contain the full Kubernetes schema of a pod template. So each definition
+takes only a few kilobytes, and fits into the last-applied-configuration annotation that `kubectl apply` writes.
 """
 
 from __future__ import annotations

@@ -51,7 +51,7 @@ class DatasetStatus(Base, frozen=True, kw_only=True):
 
 
 class Dataset(CustomResource):
-    """A dataset on a node or in a store."""
+    """A dataset on the disk of a node or in remote storage."""
 
     api_version = API_VERSION
     spec: Annotated[DatasetSpec, _KEYS]

@@ -8,7 +8,10 @@ from pysedna.sedna.api.workloads import DeploymentWorker, ServiceStatus
 
 
 class FeatureExtractionServiceSpec(DeploymentWorker, frozen=True, kw_only=True):
-    """The model, and the worker that uses it. Only the Deployment fields `replicas` and `template` are used."""
+    """The model, and the worker that uses it.
+
+    The spec accepts the fields of a Deployment, but of those only `replicas` and `template` are used.
+    """
 
     model: Reference
     kafka_support: bool | None = None

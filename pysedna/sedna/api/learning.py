@@ -88,7 +88,10 @@ class TrainSpec(Worker, frozen=True, kw_only=True):
 
 
 class LearningCondition(Condition, frozen=True, kw_only=True):
-    """A condition of a stage. Types: Waiting, Ready, Starting, Running, Completed, Failed. `data` is JSON."""
+    """A condition of one stage of a learning job.
+
+    The types are Waiting, Ready, Starting, Running, Completed and Failed. `data` is a string that contains JSON.
+    """
 
     stage: Literal["Train", "Eval", "Deploy"]
     data: str | None = None

@@ -1,7 +1,8 @@
 """Validates the fields of a pod template that the controllers read.
 
-All other fields are passed on to the pods unchanged and validated by Kubernetes. The CRDs include this schema. A
-template that was stored under another CRD, such as Sedna's own, is checked when the spec is parsed.
+All other fields are passed on to the pods unchanged and validated by Kubernetes. Our CRDs include the schema that this
+module defines, so the API server checks new templates. A template that was stored under another CRD, such as Sedna's
+own, is checked when the controller decodes the spec.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from pysedna.crds import structural_schema
 
 
 class Part(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
-    """Base class of the parts of a template. Fields that are not listed are left to Kubernetes."""
+    """Base class of the parts of a pod template. Fields that a subclass does not list are validated by Kubernetes."""
 
 
 class Variable(Part, frozen=True, kw_only=True):

@@ -8,7 +8,7 @@ from pysedna.sedna.api.workloads import JobStatus, JobWorker
 
 
 class ReidJobSpec(JobWorker, frozen=True, kw_only=True):
-    """The worker."""
+    """The worker that re-identifies objects, described by the fields of a Kubernetes Job."""
 
     kafka_support: bool | None = None
 

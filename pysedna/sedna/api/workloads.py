@@ -1,6 +1,7 @@
 """The specs of Deployments and Jobs, which some Sedna resources contain, and the statuses of jobs and services.
 
-The specs accept all fields of `apps/v1` and `batch/v1`. Each class documents which fields the controllers use.
+The specs accept all fields of an `apps/v1` DeploymentSpec or a `batch/v1` JobSpec. Each class documents which fields
+the controllers use.
 """
 
 from __future__ import annotations
@@ -11,7 +12,8 @@ from msgspec import Meta
 
 from pysedna.sedna.api.common import Base, Condition, Count, Int64, OpenObject, Time, Url, Worker
 
-MOST_PODS = 1000  # the maximum per job, because each pod has its own name and is compared in every reconcile
+# The maximum number of pods per job. There is a limit because every reconcile names and compares each pod separately.
+MOST_PODS = 1000
 
 Phase: TypeAlias = Literal["Pending", "Running", "Succeeded", "Failed"]
 
@@ -84,7 +86,8 @@ class JobWorker(Worker, frozen=True, kw_only=True):
 class DownloadedModel(Base, frozen=True, kw_only=True):
     """The commit of a model that the pods of a worker have downloaded from a model hub.
 
-    If `hubUnreachable` is true, the pods use an earlier download, and a newer commit may exist.
+    If `hubUnreachable` is true, the hub could not be reached, so the pods use an earlier download from their node's
+    cache. The hub may have a newer commit.
     """
 
     worker: str
@@ -94,7 +97,10 @@ class DownloadedModel(Base, frozen=True, kw_only=True):
 
 
 class RunInput(Base, frozen=True, kw_only=True):
-    """A Model or Dataset as it was when a run started. The URL lacks its credentials, and its query is hashed."""
+    """A Model or Dataset as it was when the job's workers started.
+
+    Credentials are removed from the URL. The URL's query string is stored only as a hash, in `queryHash`.
+    """
 
     kind: Literal["Model", "Dataset"]
     name: str
@@ -107,9 +113,10 @@ class RunInput(Base, frozen=True, kw_only=True):
 
 
 class RunInputs(Base, frozen=True, kw_only=True):
-    """The Models and Datasets that all pods of a run use, including pods that are created later.
+    """The Models and Datasets that all pods of the job's current run use, including pods that are created later.
 
-    Changing the spec starts a new run with a different `specHash`.
+    A run is the execution of one version of the job's spec. Changing the spec starts a new run with a different
+    `specHash`.
     """
 
     spec_hash: str
@@ -129,11 +136,14 @@ class WorkloadStatus(Base, frozen=True, kw_only=True):
 
 
 class ServiceCondition(Condition, frozen=True, kw_only=True):
-    """A condition of a service. Types: Pending, Running, Failed; none of them is final."""
+    """A condition of a service. The types are Pending, Running and Failed. A service can recover from Failed."""
 
 
 class ServiceStatus(WorkloadStatus, frozen=True, kw_only=True):
-    """The observed state. `active` counts the available workers, and `failed` the workers that currently cannot run."""
+    """The observed state of a service.
+
+    `active` is the number of available workers. `failed` is the number of workers that currently cannot run.
+    """
 
     conditions: list[ServiceCondition] | None = None
 

@@ -1,4 +1,4 @@
-"""`EdgeNode`: one node of the demo, on which a simulated local controller runs. It connects to the active manager."""
+"""`EdgeNode`: a node of the demo that runs a simulated local controller, which connects to the leading manager."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pysedna.sedna.testing.local_controller import LocalController
 
 
 class EdgeNode:
-    """An edge node with a simulated local controller. Call `connect` first, which chooses the node.
+    """An edge node with a simulated local controller. Call `connect` first, to say which Node is simulated.
 
     :param timeout: the maximum number of seconds for each wait
     """
@@ -42,13 +42,16 @@ class EdgeNode:
             yield
 
     def report_round(self, job: Key, number: int) -> None:
-        """Report that a training worker has reached this round, as soon as there is a connection."""
+        """Report that a training worker has reached round `number`. The report is sent once the node is connected."""
         info = {"currentRound": number}
         content = {"phase": "train", "status": "running", "output": {"models": None, "ownerInfo": info}}
         self._connected_controller().report(job, content)
 
     def stop(self) -> None:
-        """Stop the local controller, if there is one. Current and future waits fail. May be called again."""
+        """Stop the local controller, if there is one, and make all current and future waits fail.
+
+        It is safe to call this method more than once.
+        """
         with contextlib.suppress(LocalControllerCrashed):  # the step has already failed because of this crash
             self._running.close()
 

@@ -2,4 +2,4 @@
 
 
 class StepFailed(Exception):
-    """A step did not find what it expected. The message says what it waited for or found."""
+    """A step of the demo did not find what it expected. The message says what the step waited for or found."""

@@ -32,7 +32,10 @@ class History:
         self._live: dict[tuple[str, ObjectKey], Object] = {}
 
     def observe(self, type: str, obj: Object, seconds: float) -> None:
-        """Add an event. If the object has replaced one of the same name, first add a DELETED event for the old one."""
+        """Add a watch event.
+
+        If `obj` has replaced an object of the same name, a DELETED event for the old object is added first.
+        """
         place = (obj.kind, obj.key)
         before = self._live.get(place)
         if before is not None and before.uid != obj.uid:
@@ -64,7 +67,7 @@ class History:
         return next((obj for obj in self.live(kind) if obj.name == name), None)
 
     def status(self, kind: str, name: str) -> Mapping[str, Any]:
-        """Return the status of that object, which is empty if there is none."""
+        """Return the status of the object with this kind and name, or an empty mapping if there is no status."""
         obj = self.get(kind, name)
         status: Mapping[str, Any] = obj.get("status", {}) if obj else {}
         return status
@@ -79,7 +82,11 @@ class History:
         return list(self._live.values())
 
     def includes(self, kind: str, listed: Sequence[Object], version: str) -> bool:
-        """Return whether the history contains all changes up to `listed`, which was listed at `version`."""
+        """Return whether the history has caught up with a list response.
+
+        :param listed: the objects of `kind` in the response
+        :param version: the resourceVersion of the response
+        """
         newest = max((int(obj.resource_version) for obj in listed), default=0)
         seen = max(
             (int(event.object.resource_version) for event in self.events if event.object.kind == kind),
@@ -96,7 +103,7 @@ class History:
         return len(self.events)
 
     def since(self, mark: int, type: str, kind: str, labels: Mapping[str, str] | None = None) -> list[Object]:
-        """Return the objects of the events of that type and kind after `mark`."""
+        """Return the objects of all events with this type and kind since `mark`, a position in the history."""
         return [
             seen.object
             for seen in self.events[mark:]
@@ -119,8 +126,9 @@ class History:
 def worker_place(pod: Object) -> Hashable | None:
     """Return a key that identifies the worker that a pod runs, or None if the pod is not a worker.
 
-    No two pods may have the same key. The key consists of the job and the worker name, plus the revision for the pods
-    of a Deployment. The pod's name would not reveal duplicates, because two pods never have the same name.
+    Two pods with the same key are duplicates of each other. The key consists of the job and the worker name. For the
+    pods of a Deployment, it also includes the revision. The pod's name would not reveal duplicates, because two pods
+    never have the same name.
     """
     job = next((uid for kind in JOB_KINDS if (uid := pod.labels.get(f"{kind}.sedna.io/uid"))), None)
     if job is None:
@@ -137,12 +145,12 @@ def is_running(pod: Object) -> bool:
 
 
 def phase(pod: Object) -> str:
-    """Return the pod's phase, by default Pending."""
+    """Return the pod's phase, or Pending if the pod has no phase yet."""
     return str(pod.get("status", {}).get("phase", "Pending"))
 
 
 def _is_being_replaced(pod: Object) -> bool:
-    # A replica is replaced as soon as it is terminating; a bare pod is replaced only after it was deleted.
+    # A Deployment's pod is replaced as soon as it is terminating. Any other pod is replaced only after it is gone.
     return _is_replica(pod) and (pod.deletion_timestamp is not None or phase(pod) in ("Succeeded", "Failed"))
 
 

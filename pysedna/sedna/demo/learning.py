@@ -63,8 +63,8 @@ def model_is_trained(story: Story) -> str:
 def service_answers(story: Story) -> str:
     """Send all test data to the inference service.
 
-    When the service's small model is unsure, it passes the request on to the newly trained model. Check the accuracy,
-    and that the status counts both the requests and the hard examples that were passed on.
+    When the service's small model is unsure about a request (a hard example), it passes the request on to the newly
+    trained model. Check the accuracy, and check that the status counts both the requests and the hard examples.
     """
     assert story.sites is not None
     _apply(story, JOINT / "service.yaml")

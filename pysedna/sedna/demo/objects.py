@@ -62,7 +62,10 @@ def federated_learning_job(namespace: str, nodes: Sequence[str], *, batch_size: 
 
 
 def joint_inference_service(namespace: str, nodes: Sequence[str], *, parameter: str) -> Manifest:
-    """Return a service with a big model in the cloud and a little one at the edge, which mines hard examples."""
+    """Return a service with a big model in the cloud and a little model at the edge.
+
+    The edge worker passes the requests that are hard for the little model on to the big model.
+    """
     return _sedna(
         "JointInferenceService",
         SERVICE,

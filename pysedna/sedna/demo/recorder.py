@@ -21,7 +21,7 @@ RETRY_SECONDS = 0.2
 
 
 class Recorder:
-    """Records a `History` of `kinds` in `namespace` from `start` to `stop`. Thread-safe."""
+    """Records a `History` of `kinds` in `namespace`, between the calls to `start` and `stop`. Thread-safe."""
 
     def __init__(self, client: Client, kinds: Sequence[tuple[str, str]], namespace: str) -> None:
         self._client = client
@@ -67,8 +67,8 @@ class Recorder:
     def wait_for(self, what: str, question: Callable[[History], T], timeout: float) -> T:
         """Call `question(history)` after each event until its result is true, and return that result.
 
-        Raises StepFailed after `timeout` seconds, or when `give_up` is called. The error message contains `what` and,
-        after a timeout, the existing pods.
+        Raises StepFailed after `timeout` seconds, or when `give_up` is called. The error message contains `what`. After
+        a timeout, the message also lists the existing pods.
         """
         deadline = time.monotonic() + timeout
         with self._changed:

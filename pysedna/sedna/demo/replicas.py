@@ -14,7 +14,8 @@ from pysedna.testing.control_plane.process import Server
 
 LEASE = "pysedna-manager"
 NAMES = ("manager-a", "manager-b")
-# These durations are short, so that another replica takes over within seconds. Their ratios match the defaults.
+# These durations are short, so that another replica takes over within seconds. They have about the same ratios to each
+# other as the manager's default durations.
 LEASE_DURATION, RENEW_DEADLINE, RETRY_PERIOD = 5.0, 3.5, 0.7
 STOP_SECONDS = 5.0
 RESTART_SECONDS = 1.0
@@ -23,8 +24,8 @@ RESTART_SECONDS = 1.0
 class Replicas:
     """Two `pysedna manager` processes that share a Lease. Call `start` only once.
 
-    A replica that exits is restarted, as in a Deployment. This is needed because the leader may lose the Lease and
-    exit on a busy machine.
+    A replica that exits is restarted, as in a Deployment. This is needed because on a busy machine the leader might
+    fail to renew the Lease in time, and then exits.
 
     :param edge: the address on which the leader serves edge nodes and receives the reports of workers. All replicas
         use the same address, as if they were behind a Service.
@@ -71,7 +72,10 @@ class Replicas:
         return _holder(lease)
 
     def kill(self, identity: str) -> None:
-        """Kill the replica with this identity, even if it has just exited. Raises StepFailed if it is unknown."""
+        """Kill the replica with this identity, and keep it from being restarted until `revive` is called.
+
+        It is not an error if the replica has just exited. Raises StepFailed if no replica has this identity.
+        """
         if identity not in self._servers:
             raise StepFailed(f"the holder of the Lease, {identity!r}, is not a replica of this demo")
         with self._lock:

@@ -90,14 +90,15 @@ def _interruptibly(play: Callable[[], T], give_up: Callable[[], None]) -> T:
     """Run `play` on its own thread. On KeyboardInterrupt, call `give_up`, wait for `play` to end, and re-raise.
 
     A KeyboardInterrupt can occur anywhere in the main thread, even between acquiring a lock and entering the block that
-    releases it. The client's lock would then stay locked. So the main thread only waits here and holds no locks.
+    releases it. If that happened inside the Kubernetes client, the client's lock would never be released. So the main
+    thread only waits here and holds no locks.
     """
     ends: SimpleQueue[tuple[T, None] | tuple[None, BaseException]] = SimpleQueue()
 
     def run() -> None:
         try:
             ends.put((play(), None))
-        except BaseException as error:  # noqa: BLE001 - raised by the main thread
+        except BaseException as error:  # noqa: BLE001 - the main thread re-raises the error
             ends.put((None, error))
 
     thread = threading.Thread(target=run, name="demo-story")

@@ -2,8 +2,8 @@
 
 Each step changes something in the cluster, and checks how the controllers react.
 
-The steps use only `informers.Client` and a simulated edge node, not the code of the controllers or of the embedded
-cluster, so they work the same on a real cluster. A step returns one line that says what was checked, or raises
+The steps use only `informers.Client` and a simulated edge node. They do not call the code of the controllers or of the
+embedded cluster, so they work the same on a real cluster. A step returns one line that says what was checked, or raises
 StepFailed. Steps wait for events instead of sleeping. Each wait takes at most `Story.timeout` seconds, except that the
 wait for the garbage collector may take longer.
 """
@@ -34,7 +34,8 @@ WORKERS = ("aggregation-0", "train-0", "train-1")
 CHILD_KINDS = {"Pod": "v1", "Service": "v1", "Deployment": "apps/v1", "ReplicaSet": "apps/v1"}
 IMPOSSIBLE_COUNT = 99
 NEW_DATASET, NEW_SAMPLES = "new-surface-defects", 500
-# The garbage collector discovers new kinds only every 30 s. Until then, it does not notice deleted owners of that kind.
+# The garbage collector looks for new kinds only every 30 s. Until it has found a kind, it does not notice that owners
+# of that kind were deleted.
 COLLECTION_SECONDS = 60.0
 
 
@@ -54,7 +55,10 @@ class Sites:
 
 @dataclass(frozen=True)
 class Story:
-    """Everything that a step needs to run. `sites` is set only if the nodes run pods as real processes."""
+    """Everything that a step needs to run.
+
+    `sites` describes the example data on the nodes. It is set only if the nodes run pods as real processes.
+    """
 
     client: Client
     namespace: str
@@ -71,7 +75,7 @@ class Story:
         return self.client.resource(CHILD_KINDS.get(kind, API_VERSION), kind)
 
     def key(self, name: str) -> ObjectKey:
-        """Return a key in the demo's namespace."""
+        """Return the `ObjectKey` for this name in the demo's namespace."""
         return ObjectKey(self.namespace, name)
 
     def give_up(self) -> None:
@@ -113,7 +117,7 @@ def everything_runs(story: Story) -> str:
 
 
 def trainer_is_deleted(story: Story) -> str:
-    """Delete a trainer once, then twice within a second: each time exactly one replacement is created."""
+    """Delete a trainer once, and then twice within a second. Check that each deleted pod is replaced exactly once."""
     mark = story.recorder.query(History.mark)
     first = _wait_for_worker(story, "train-0")
     story.note(f"deleting pod {first.name}")
@@ -121,8 +125,8 @@ def trainer_is_deleted(story: Story) -> str:
     second = _wait_for_worker(story, "train-0", unlike=hit)
     _check_same_place(story, first, second)
 
-    # Try up to three times to delete twice within a second. A busy machine may be too slow for that, so the step does
-    # not fail, and its result reports the actual time.
+    # The two deletes should happen within one second, so try up to three times. A busy machine might be too slow in
+    # every attempt. The step passes anyway, and its result shows the actual time.
     for _ in range(3):
         again, took = _delete_twice(story, first.name)
         hit |= again
@@ -197,7 +201,8 @@ def specs_are_edited(story: Story) -> str:
 def edge_node_is_cut_off(story: Story) -> str:
     """Disconnect the node of a trainer, and reconnect it.
 
-    Check that the node receives the changes that it missed, and that the round it reported while offline arrives.
+    Check that the node receives the changes that it missed. Also check that a report which the node made while it was
+    offline reaches the job's status.
     """
     node = _wait_for_worker(story, "train-0")["spec"]["nodeName"]
     job, new = _edge_key(story, "federatedlearningjob", JOB), _edge_key(story, "dataset", NEW_DATASET)
@@ -224,8 +229,8 @@ def edge_node_is_cut_off(story: Story) -> str:
 def manager_dies(story: Story) -> str:
     """Kill the active manager, and immediately delete a trainer.
 
-    Check that the other manager takes over and replaces only that pod. Also check that a report still arrives if the
-    edge node makes it while no manager is active.
+    Check that the other manager takes over and replaces only the trainer's pod. Also check that a report is not lost if
+    the edge node makes the report while no manager is active.
     """
     mark = story.recorder.query(History.mark)
     victim = _wait_for_worker(story, "train-1")
@@ -321,9 +326,9 @@ def _edge_key(story: Story, kind: str, name: str) -> Key:
 
 
 def _settle(story: Story, kind: str, name: str) -> None:
-    # Wait until the manager has processed all earlier writes to the object, and the history includes the results.
-    # To detect that without sleeping, write a wrong count to the status. The manager corrects the count only after it
-    # has seen this write, and by then it has also seen all earlier writes.
+    # Wait until the manager has processed all earlier writes to the object, and the recorder has seen the results.
+    # To detect that without sleeping, write a wrong count to `status.active`. The manager corrects the count only after
+    # it has seen this write, and by then it has also seen all earlier writes.
     written = story.resource(kind).patch(
         story.key(name), {"status": {"active": IMPOSSIBLE_COUNT}}, subresource="status"
     )

@@ -129,7 +129,7 @@ class LiveView:
 
 
 View = PlainView | LiveView
-"""Displays the progress. Used as a context manager; the methods are called in order, on the thread of the steps."""
+"""A display of the demo's progress. Use it as a context manager, and call its methods from one thread at a time."""
 
 
 def pod_table(pods: Sequence[Object]) -> Table:

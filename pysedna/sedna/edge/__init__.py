@@ -1,6 +1,7 @@
 """The message layer between the manager and the local controllers on edge nodes.
 
-Job controllers use `EdgeSink` to declare which objects each local controller should have.
+A local controller is Sedna's agent on an edge node. Job controllers use `EdgeSink` to declare which objects each local
+controller should have.
 """
 
 from __future__ import annotations

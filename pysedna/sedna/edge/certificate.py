@@ -1,4 +1,4 @@
-"""`SharedCertificate`: the TLS certificate of the edge port, which all replicas use and all nodes trust.
+"""`SharedCertificate`: the TLS certificate that all manager replicas present to edge nodes, and that all nodes trust.
 
 The first leader creates the certificate and stores it in a Secret. The nodes must not get the private key, so they
 mount a ConfigMap that contains only the certificate.
@@ -36,7 +36,9 @@ class SharedCertificate:
         manager.permit(("v1", "ConfigMap"), "create", "patch", namespace=key.namespace)
 
     def load(self) -> None:
-        """Load the Secret into `context`, and publish the certificate in the ConfigMap. Create a missing Secret.
+        """Load the Secret into `context`, and publish the certificate in the ConfigMap.
+
+        If the Secret does not exist, it is first created with a new self-signed certificate.
 
         Raises the errors of the Kubernetes client. Raises OSError if the Secret does not contain a certificate and the
         matching private key.
@@ -55,8 +57,8 @@ class SharedCertificate:
             except ssl.SSLError as error:
                 expected = f"a certificate in {CERTIFICATE} and its private key in {KEY}"
                 raise OSError(f"Secret {self._key}: expected {expected}: {error}") from error
-        # Publish only the leaf certificate. Tunnels do not check host names, so a tunnel that trusted the issuer would
-        # accept every certificate from that issuer.
+        # Publish only the leaf certificate. The TLS proxy on each node (`Tunnel`) does not check host names. If the
+        # proxy trusted the issuer, it would accept every certificate from that issuer.
         public = {CERTIFICATE: x509.load_pem_x509_certificate(chain).public_bytes(Encoding.PEM).decode()}
         try:
             self._maps.patch(self._key, {"data": public})
@@ -67,7 +69,8 @@ class SharedCertificate:
 def _self_signed() -> dict[str, bytes]:
     """Return a new self-signed certificate and its private key.
 
-    The certificate never expires (RFC 5280, 4.1.2.5). It is valid from 1970, so nodes with a wrong clock accept it too.
+    The certificate never expires (RFC 5280, 4.1.2.5). Its validity begins in 1970, so that a node whose clock is behind
+    also accepts the certificate.
     """
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "pysedna-manager")])

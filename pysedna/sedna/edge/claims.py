@@ -1,11 +1,13 @@
 """Tracks which objects each edge node should have. The rules for sending the objects are in `EdgeNode`.
 
 A *claim* is the complete set of objects that one *owner* (a job or Dataset) needs on each node. A new claim replaces
-the owner's previous claim, so objects that are missing from the new claim are withdrawn. The desired state of a node is
-the union of all claims. Controllers therefore do not need to remember what they sent.
+the owner's previous claim, so objects that are missing from the new claim are withdrawn. Controllers therefore do not
+need to remember what they sent earlier. The desired state of a node is the union of all claims.
+
+The *ledger* is one ConfigMap per node that records which objects may exist on the node (see `Ledger`).
 
 Controllers use only the `EdgeSink` interface, which `Claims` implements. `NullSink` is for clusters without local
-controllers. Workers run in such clusters too, but no reports arrive from local controllers.
+controllers. Workers still run in such clusters, but the manager gets no reports from local controllers.
 """
 
 from __future__ import annotations
@@ -22,7 +24,7 @@ from pysedna.sedna.edge.node import EdgeNode, Record, Save, Send, Wait
 from pysedna.sedna.edge.objects import EdgeObject, Key, Memory
 
 NOT_SENT = "NotSentToNode"
-"""The reason in a condition or event which reports that an object cannot be sent to its node."""
+"""The `reason` of the conditions and events which report that an object cannot be sent to its node."""
 
 
 class EdgeSink(Protocol):
@@ -38,23 +40,24 @@ class EdgeSink(Protocol):
 
         :param owner: the job or Dataset that needs the objects.
         :param wanted: the desired objects for each node name. Pass an empty mapping when the owner has been deleted.
-        :raises InsecureConnection: if an object has credentials, but connections are unencrypted or unauthenticated.
+        :raises InsecureConnection: if an object contains storage credentials, but the connections to the nodes are
+            unencrypted or unauthenticated.
         """
 
     def delivered_since(self, node: str, key: Key) -> float | None:
-        """Return when a node received the claimed content of an object, by `time.monotonic()`. Thread-safe.
+        """Return the `time.monotonic()` at which a node received the desired content of an object. Thread-safe.
 
         Returns None if the node is not connected, or has not received the content yet.
 
         :param node: the name of the Node.
-        :param key: the object, which need not be the owner of the claim.
+        :param key: the key of any object in a claim. It can be the job itself, or a Model that the job uses.
         """
 
     def withheld(self, owner: Key) -> str | None:
         """Return why an owner's objects cannot be sent to a node, or None if nothing holds them back. Thread-safe.
 
-        Objects are held back when the node's ledger, the ConfigMap that records what was sent, is full or cannot be
-        written. The claim stays in place, and the objects are sent once the problem is resolved.
+        Each node has a ledger, which is a ConfigMap that records the objects sent to the node. Objects are held back
+        when the ledger is full or cannot be written. They remain desired, and are sent once the problem is resolved.
 
         :param owner: the job or Dataset.
         """
@@ -62,7 +65,7 @@ class EdgeSink(Protocol):
 
 
 class NullSink(EdgeSink):
-    """Ignores all claims."""
+    """An `EdgeSink` that sends nothing, for clusters without local controllers."""
 
     def claim(self, owner: Key, wanted: Mapping[str, Iterable[EdgeObject]]) -> None:
         pass
@@ -80,11 +83,11 @@ class NodeStatus:
 
 
 class Claims(EdgeSink):
-    """The claims and the delivery state of all edge nodes. Thread-safe.
+    """Tracks which objects each edge node should have, and which of them have been delivered. Thread-safe.
 
-    :param secure: whether the connections are encrypted and authenticated, and so may carry credentials.
-    :param wake: called with a node's name when `next` may return a new action for that node. The lock is not held
-        during the call.
+    :param secure: whether the connections are encrypted and authenticated. Only then can they carry credentials.
+    :param wake: called with a node's name when `next` might return a new action for that node. The internal lock of
+        this class is not held during the call.
     """
 
     def __init__(self, *, secure: bool = False, wake: Callable[[str], None] = lambda node: None) -> None:
@@ -92,7 +95,7 @@ class Claims(EdgeSink):
         self._secure = secure
         self._lock = threading.Lock()
         self._nodes: dict[str, EdgeNode] = {}
-        # For each (node, object key), the version of the object that each owner has claimed.
+        # Maps (node, object key) to the owners (jobs or Datasets) that need the object, each with its desired version.
         self._claims: dict[tuple[str, Key], dict[Key, EdgeObject]] = {}
         self._claimed: dict[Key, set[tuple[str, Key]]] = {}
         self._claimants: set[Key] | None = set()  # the owners that have called `claim`; None after `restore`
@@ -116,18 +119,18 @@ class Claims(EdgeSink):
     def have_claimed(self, owners: Iterable[Key]) -> bool:
         """Return whether `claim` has been called for all these owners. After `restore`, always return True.
 
-        :param owners: jobs and Datasets. An empty claim counts too.
+        :param owners: the keys of jobs and Datasets. A call to `claim` counts even if it passed no objects.
         """
         with self._lock:
             return self._claimants is None or self._claimants.issuperset(owners)
 
     def restore(self, ledger: Mapping[str, Record], existing: Iterable[Key]) -> None:
-        """Load the ledger that the previous manager left. Call this method before the first node connects.
+        """Load the previous leader's record of what it sent to the nodes. Call this before the first node connects.
 
-        :param ledger: for each node, the objects that may exist on the node, with their identities.
-        :param existing: the objects in the ledger that still exist in the cluster. Each stays on its nodes at least
-            until its controller has called `claim` for it. A Model belongs to no single job, so it stays until `claim`
-            has been called for all existing jobs and Datasets.
+        :param ledger: for each node, the objects that may exist on the node, each with its `EdgeObject.identity`.
+        :param existing: the objects in `ledger` that still exist in the cluster. Such a job or Dataset is not deleted
+            from its nodes before its controller has called `claim` for it. A Model can be shared by several jobs, so it
+            is not deleted before `claim` has been called for all jobs and Datasets in `existing`.
         """
         with self._lock:
             present, claimants = set(existing), self._claimants or set()
@@ -155,15 +158,17 @@ class Claims(EdgeSink):
 
         :param node: the name of the Node.
         :param now: the current `time.monotonic()`.
-        :param checked: when the node was authenticated (see `on_checked`). With the default, credentials are always
-            sent without waiting for the node to be authenticated again.
+        :param checked: the `time.monotonic()` at which the node was authenticated (see `on_checked`). With the default
+            of infinity, new storage credentials are sent without waiting for the node to be authenticated again.
         """
         with self._lock:
             self._node(node).connect(now)
             self._node(node).on_checked(checked)
 
     def on_checked(self, node: str, at: float) -> None:
-        """Record that a connected node was authenticated, so it may receive credentials claimed up to that time.
+        """Record that a connected node was authenticated.
+
+        The node is then allowed to receive the storage credentials that were passed to `claim` up to the time `at`.
 
         :param node: the name of the Node.
         :param at: the `time.monotonic()` at which the node was known to be authentic.
@@ -173,7 +178,7 @@ class Claims(EdgeSink):
         self.wake(node)
 
     def unchecked_since(self, node: str) -> float | None:
-        """Return since when new credentials have been waiting for the node to be authenticated again.
+        """Return since when new storage credentials have been held back until the node is authenticated again.
 
         The result is a value of `time.monotonic()`, or None if no credentials are waiting. See `on_checked`.
 
@@ -201,7 +206,7 @@ class Claims(EdgeSink):
             self._node(node).acknowledge(now)
 
     def on_saved(self, node: str, record: Record) -> None:
-        """Note that a node's record was written to the ledger.
+        """Note that the list of a node's objects (`record`) was written to the node's ledger ConfigMap.
 
         :param node: the name of the Node.
         :param record: the record from the `Save` that `next` returned.
@@ -212,13 +217,15 @@ class Claims(EdgeSink):
         self.wake(node)
 
     def on_save_failed(self, node: str, record: Record, reason: str, retry: float) -> None:
-        """Note that a node's record could not be written. Objects that are already in the ledger are still sent.
+        """Note that the list of a node's objects (`record`) could not be written to the node's ledger ConfigMap.
+
+        Objects that the ledger already lists are still sent to the node.
 
         :param node: the name of the Node.
         :param record: the record from the `Save` that `next` returned.
         :param reason: the error message, which `withheld` includes in its result.
-        :param retry: the `time.monotonic()` at which to retry the same record. Pass infinity to retry only when the
-            node reconnects.
+        :param retry: the `time.monotonic()` at which to try writing the same record again. Pass infinity to retry only
+            when the node reconnects.
         """
         with self._lock:
             self._node(node).on_save_failed(record, reason, retry)
@@ -231,7 +238,8 @@ class Claims(EdgeSink):
 
         :param node: the name of the Node.
         :param key: the object that the report is about.
-        :param needs: the in-memory state that the local controller must have for the report to be accepted.
+        :param needs: how much in-memory state the local controller must have for the object (see `Memory`). If it might
+            have less, the report is not accepted.
         """
         with self._lock:
             state = self._node(node)
@@ -256,7 +264,7 @@ class Claims(EdgeSink):
             return {name: NodeStatus(node.connected, node.outstanding) for name, node in self._nodes.items()}
 
     def unreachable(self) -> dict[Key, set[str]]:
-        """Return, for each owner, the disconnected nodes on which the owner has claimed objects."""
+        """Return, for each job or Dataset, the nodes on which it needs objects but which are disconnected."""
         found: dict[Key, set[str]] = {}
         with self._lock:
             for (node, _), claims in self._claims.items():
@@ -266,9 +274,9 @@ class Claims(EdgeSink):
         return found
 
     def _update(self, place: tuple[str, Key], owner: Key, fresh: Mapping[tuple[str, Key], EdgeObject]) -> bool:
-        """Update an owner's claim for one object on one node, and return whether the claim changed.
+        """Store the version of one object that `owner` needs on one node, and return whether the version changed.
 
-        If several owners claim the same object, the most recently changed claim wins.
+        If several owners (jobs or Datasets) need the same object, the node gets the version that changed last.
         """
         claims, obj = self._claims.setdefault(place, {}), fresh.get(place)
         if claims.get(owner) == obj:
@@ -285,9 +293,10 @@ class Claims(EdgeSink):
         return True
 
     def _note(self, owner: Key) -> set[str]:
-        """Note that an owner has called `claim`, and release the previous manager's objects that were waiting for it.
+        """Note that `owner` has called `claim`, and return the nodes on which objects were released as a result.
 
-        Returns the nodes on which objects were released.
+        Objects that the previous leader sent are protected from deletion until their owners have called `claim`.
+        Releasing an object ends this protection.
         """
         if self._claimants is not None:
             self._claimants.add(owner)

@@ -19,9 +19,11 @@ _SENT = (*_NEEDED, "s3-usehttps")
 def credential_of(obj: Object, client: Client) -> dict[str, str] | None:
     """Return the S3 settings from the Secret in an object's `spec.credentialName`.
 
-    Returns None if the object refers to no Secret, or if its URL points to a model hub, in which case the Secret holds
-    a hub token. Raises NotFoundError or InvalidNameError if the Secret does not exist or its name is invalid. Raises
-    InvalidCredential if the Secret lacks a setting without which a local controller would crash.
+    Returns None if the object refers to no Secret. Also returns None if the object's URL points to a model hub, because
+    the Secret then holds a token for the hub instead of S3 settings.
+
+    Raises NotFoundError if the Secret does not exist, and InvalidNameError if its name is invalid. Raises
+    InvalidCredential if the Secret lacks a required setting, because a local controller would crash on such a Secret.
     """
     name = obj["spec"].get("credentialName")
     if not name or hub.parse(obj["spec"].get("url", "")):
@@ -38,11 +40,11 @@ def credential_of(obj: Object, client: Client) -> dict[str, str] | None:
 def claim_with_credentials(
     sink: EdgeSink, obj: Object, wanted: Callable[[], Mapping[str, Iterable[EdgeObject]]], recorder: EventRecorder
 ) -> str | None:
-    """Claim the objects that `wanted` returns, with `obj` as their owner.
+    """Tell `sink` that the job or Dataset `obj` needs the objects that `wanted` returns on the edge nodes.
 
-    If the credentials are missing, invalid or cannot be sent securely, withdraw the claim, record an event, and return
-    the event's message. Otherwise return the result of `EdgeSink.withheld`. If the manager may not read Secrets, record
-    an event and raise ForbiddenError.
+    If the storage credentials are missing, invalid or cannot be sent securely, withdraw all objects that `obj` needed,
+    record an event, and return the event's message. Otherwise return the result of `EdgeSink.withheld`. If the manager
+    is not allowed to read Secrets, record an event and raise ForbiddenError.
     """
     owner = Key.of(obj)
     try:

@@ -13,7 +13,10 @@ from pysedna.sedna.edge.objects import EdgeObject, Key, edge_dataset
 
 
 def add_dataset_controller(manager: Manager, sink: EdgeSink, host_paths: HostPaths) -> None:
-    """Add the Dataset controller to a manager. It reads credentials from the Secret in `spec.credentialName`."""
+    """Add the Dataset controller to a manager.
+
+    The controller reads the storage credentials of each Dataset from the Secret in `spec.credentialName`.
+    """
     recorder = manager.recorder("dataset-controller")
 
     def reconcile(key: ObjectKey, context: Context) -> None:

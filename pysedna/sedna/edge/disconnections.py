@@ -1,8 +1,10 @@
 """Maintains `status.disconnectedNodes` of jobs and Datasets whose nodes have no connected local controller.
 
-Only the leader knows which nodes are connected. Writing this to the status makes it visible to every user who may read
-the job or Dataset. This module also records an event for each object that cannot be sent to a node because the node's
-ledger is full or cannot be written.
+Only the leader knows which nodes are connected. The status field makes that information visible to every user who is
+allowed to read the job or Dataset.
+
+An object also cannot be sent to a node while the node's ledger (the ConfigMap that records what was sent) is full or
+cannot be written. This module records an event for each object that is held back for that reason.
 """
 
 from __future__ import annotations
@@ -21,8 +23,9 @@ from pysedna.sedna.edge.rates import LimitedLog, Rate
 
 _log = logging.getLogger(__name__)
 
-GRACE = 30.0  # seconds before a node is listed as disconnected, so that it can reconnect after a change of leaders
-INTERVAL = 2.0  # seconds between two checks
+# Seconds that a node must be disconnected before it is listed. This gives it time to reconnect to a new leader.
+GRACE = 30.0
+INTERVAL = 2.0  # seconds between two checks of which nodes are connected
 TIMEOUT = 5.0  # timeout of a status write, in seconds
 EVENTS = 10  # maximum number of events recorded per check
 REMINDER = 1800.0  # seconds until an event is recorded again; the API server keeps events for an hour
@@ -41,14 +44,14 @@ class DisconnectionWriter:
     def __init__(self, manager: Manager, claims: Claims, kinds: Container[str]) -> None:
         self._manager, self._claims, self._kinds = manager, claims, kinds
         self._away: dict[str, float] = {}  # since when each node has been disconnected, by the manager's clock
-        # The nodes that were last written to each object's status, by UID. The informer cache is not a reliable source
-        # for this, because with upstream Sedna's CRDs the API server prunes the field.
+        # The value of `status.disconnectedNodes` that was last written to each object, by UID. The informer cache might
+        # not show that value: if upstream Sedna's CRDs are installed, the API server prunes the field.
         self._listed: dict[str, dict[str, str]] = {}
         self._recorder, self._log = manager.recorder("edge"), LimitedLog(_log)
         self._writes, self._events = Rate(1 / 30, 4), Rate(1 / REMINDER, 1)  # both limits are per object UID
 
     def run(self, stop: threading.Event) -> None:
-        """Check the connections until `stop` is set. A write that fails is repeated at a later check."""
+        """Check the connections until `stop` is set. If a status write fails, it is repeated at a later check."""
         while not stop.wait(INTERVAL):
             for obj, nodes in self._changes():
                 if stop.is_set() or not self._manager.is_leader():

@@ -1,4 +1,4 @@
-"""Exceptions of the message layer to the edge.
+"""Exceptions of the message layer between the manager and the edge nodes.
 
 EdgeError
 ├── InsecureConnection  credentials would have been sent without encryption, or to unauthenticated clients
@@ -23,7 +23,8 @@ class EdgeError(Exception):
 class InsecureConnection(EdgeError):
     """An object to be sent to a node contains credentials, but the connections are not encrypted or not authenticated.
 
-    `EdgeSink.claim` raises this error, and leaves the owner's previous claim in place.
+    `EdgeSink.claim` raises this error. The objects that were passed to the previous call for the same job or Dataset
+    remain desired.
     """
 
 
@@ -58,8 +59,8 @@ class RateLimited(EdgeError):
 def is_permanent(error: InformersError) -> bool:
     """Return whether retrying a failed write is useless because the content of the request is invalid.
 
-    A conflict, a missing permission and a kind that is not served are not permanent errors. In these cases, the same
-    request may succeed later.
+    An error is not permanent if the same request might succeed later. Examples are a conflict, a missing permission,
+    and a kind that the API server does not serve.
     """
     if not isinstance(error, ApiError):
         return isinstance(error, ValueError)

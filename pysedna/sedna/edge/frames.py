@@ -20,7 +20,7 @@ from pysedna.sedna.edge.objects import Key
 from pysedna.serving.json_size import check_decoded_size, decoded_size
 
 Operation: TypeAlias = Literal["insert", "delete"]
-"""The operations that the manager sends. Changes are sent as `insert`, because local controllers lack `update`."""
+"""The operations that the manager sends. Local controllers have no `update` operation, so a change is an `insert`."""
 
 MAX_FRAME = 4 * 1024 * 1024
 """The size of the largest frame that is accepted, in bytes. A typical report has a few hundred bytes."""
@@ -56,8 +56,8 @@ def encode(operation: Operation, key: Key, content: bytes) -> str:
 def decode(frame: str | bytes) -> Report | None:
     """Return the report in a frame from a local controller.
 
-    Returns None for an empty report, and for the bare header that a local controller sends as a greeting when it
-    connects. Raises BadFrame.
+    Returns None if the report is empty. Also returns None for the greeting that a local controller sends when it
+    connects, which consists only of a header. Raises BadFrame if the frame is malformed.
     """
     message = _parse_object(frame, "the frame")
     if "header" not in message and "resourceKind" in message:
@@ -99,7 +99,7 @@ def worker_report(body: bytes) -> Report:
     """Convert a worker's HTTP report into the report that a local controller would send about the worker's job.
 
     For federated learning workers, Sedna's library sends "default" as the owner's kind, so the job is derived from the
-    worker's name instead. Raises BadFrame.
+    worker's name instead. Raises BadFrame if the report is malformed.
     """
     message = _parse_object(body, "the report")
     kind, name = message.get("ownerKind"), message.get("ownerName")

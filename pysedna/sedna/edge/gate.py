@@ -2,7 +2,7 @@
 
 Checking a service account token takes a request to the API server, and any client can trigger such a check. Checks of
 unknown tokens are therefore rate-limited, and only failed checks count against these limits. A token that has been
-accepted before is exempt from these limits. So a flood of wrong tokens does not keep a known node from reconnecting,
+accepted before is exempt from these limits. So a node with such a token can reconnect during a flood of wrong tokens,
 even if the flood comes from the node's own address.
 """
 
@@ -18,7 +18,9 @@ from pysedna.sedna.edge.errors import RateLimited, Rejected
 from pysedna.sedna.edge.identity import REVIEW_CACHE, Credentials, Identity, ServiceAccountTokens
 from pysedna.sedna.edge.rates import Rate
 
-CHECKS = 4  # maximum concurrent checks of new clients, and separately of connected clients; each check uses a thread
+# The maximum number of concurrent checks, each of which uses a thread. New clients and connected clients each have
+# their own limit of this size.
+CHECKS = 4
 
 
 class Gate:
@@ -51,7 +53,8 @@ class Gate:
                 raise RateLimited("too many tokens were rejected")
             try:
                 checked = await self._check(credentials)
-            except BaseException:  # includes cancellation when the client hangs up, as the request was still made
+            # This includes cancellation: if the client hangs up, the request to the API server was still made.
+            except BaseException:
                 if self._reviews and not is_known:
                     self._failures_by_address.spend(address, now)
                     self._failures.spend(None, now)
@@ -62,7 +65,10 @@ class Gate:
             return checked
 
     async def recheck(self, credentials: Credentials) -> float:
-        """Authenticate a connected client again. New clients use a separate semaphore, so they cannot delay this."""
+        """Authenticate a connected client again.
+
+        New clients use a separate semaphore, so a flood of new clients cannot delay this check.
+        """
         async with self._rechecks:
             return await self._check(credentials)
 

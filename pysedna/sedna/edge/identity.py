@@ -1,8 +1,8 @@
 """Authenticates a client as the local controller of the node whose name it sends.
 
 A local controller sends the value of its environment variable NODENAME in the `Node-Name` header, and uses the variable
-for nothing else. So NODENAME can also carry a token, as in "edge1 TOKEN". A local controller cannot use TLS, but a
-tunnel on its node can use TLS and present a client certificate for the node.
+for nothing else. So NODENAME can also carry a token, as in "edge1 TOKEN". A local controller cannot use TLS itself, but
+it can connect through a proxy on its node (a tunnel) that uses TLS and presents a client certificate for the node.
 
 Connected clients are authenticated again periodically. Each check uses the current contents of the token file or CA
 file.
@@ -29,7 +29,7 @@ T = TypeVar("T")
 
 REVIEW_CACHE = 10.0  # seconds for which kube-apiserver remembers that a token was valid
 _NAME = re.compile(r"(?=.{1,253}$)[a-z0-9]([a-z0-9.-]*[a-z0-9])?")
-# Matches the errors in a TokenReview which mean that the API server failed to look up the token's account or pod.
+# Matches the TokenReview errors which mean that the API server failed to look up the token's service account or pod.
 _NO_LOOKUP = re.compile(r"deadline exceeded|context canceled|connection refused|timed out|i/o timeout|etcdserver: ")
 _NODE_OF_TOKEN = "authentication.kubernetes.io/node-name"
 
@@ -79,7 +79,7 @@ class AnyClient:
 
 
 class _FollowedFile(Generic[T]):
-    """The result of parsing a file with `load`. The file is parsed again when its content changes. Thread-safe.
+    """Holds the result of parsing a file with `load`, and parses the file again when it changes. Thread-safe.
 
     The constructor and `current` raise CannotCheck if the file cannot be read or parsed.
     """
@@ -103,8 +103,9 @@ class _FollowedFile(Generic[T]):
 class ClientCertificates:
     """Accepts clients with an unexpired certificate whose common name is the node's name or `system:node:NAME`.
 
-    The server must get its TLS contexts from `context`. A certificate can be verified only during a TLS handshake, so
-    all clients have to reconnect when the CA file changes. Raises CannotCheck if the CA file cannot be loaded.
+    The server must get its TLS contexts from the method `context`. A certificate can be verified only during a TLS
+    handshake, so all clients have to reconnect when the CA file changes. The constructor raises CannotCheck if the CA
+    file cannot be loaded.
 
     :param authority: a PEM file with the CA certificates, and optionally their revocation lists.
     :param new_context: returns a new TLS context that has the server's certificate and does not trust any CA yet.
@@ -122,10 +123,10 @@ class ClientCertificates:
         self._file = _FollowedFile(authority, load)
 
     def context(self) -> ssl.SSLContext:
-        """Return the context for a new connection."""
+        """Return the TLS context for a new connection."""
         try:
             return self._file.current()
-        except CannotCheck:  # `check` raises the same error after the handshake
+        except CannotCheck:  # let the handshake proceed; `check` raises this error again afterwards
             return self._file.last_valid
 
     def check(self, credentials: Credentials) -> None:
@@ -179,8 +180,9 @@ def _node_tokens(content: bytes) -> NodeTokens:
 class ServiceAccountTokens:
     """Accepts clients that present a service account token which was issued for a pod on their node.
 
-    The API server validates the token in a TokenReview. The token must belong to `account`, given as `namespace:name`.
-    Tokens of other service accounts are rejected, because every pod on a node can get a token with that node's name.
+    The API server validates the token in a TokenReview. The token must belong to the service account `account`, given
+    as `namespace:name`. The node name in the token is not enough, because any pod that runs on the node can get a token
+    with that node name.
     """
 
     client: Client

@@ -39,28 +39,29 @@ KINDS = (
     "IncrementalLearningJob",
     "LifelongLearningJob",
 )
-"""The kinds that local controllers know."""
+"""The kinds of objects that local controllers can handle."""
 
 RETRY = 2.0
-FIRST_CLAIMS = 10.0  # maximum seconds to wait for learning jobs to claim their nodes if there is no ledger yet
+FIRST_CLAIMS = 10.0  # maximum seconds that `_wait_for_claims` waits for the first reconcile of the learning jobs
 _POLL = 0.1
 LEADER_LABEL = "sedna.io/serves-edge"
-RELABEL = 10.0  # seconds between checks that only the leader has the label
+RELABEL = 10.0  # seconds between checks that only the leader's pod has LEADER_LABEL
 
 
 class EdgeLayer:
     """A manager runnable that serves local controllers while the manager is the leader.
 
-    The layer adds the controllers that send Datasets to nodes and that write the nodes' reports into status fields. Job
-    controllers use the `claims` attribute to declare which objects each node should have. Storage credentials are sent
-    to nodes only over TLS, and never if `identity` is `AnyClient`.
+    The layer adds controllers to the manager. These controllers send Datasets to nodes, and write the nodes' reports
+    into status fields. Job controllers use the `claims` attribute to declare which objects each node should have.
+    Storage credentials are sent to nodes only over TLS, and never if authentication is off (`identity` is `AnyClient`).
 
     :param address: the "host:port" to listen on.
     :param identity: authenticates the clients.
     :param tls: the server's TLS context, or a function that returns it.
-    :param namespace: the namespace in which the ledger is stored.
+    :param namespace: the namespace of the ledger, the ConfigMaps that record which objects were sent to each node.
     :param pod: the name of the manager's pod in `namespace`. The pod gets `LEADER_LABEL` while the manager leads.
-    :param secret: the name of the Secret of a `SharedCertificate` in `namespace`. If set, it is used instead of `tls`.
+    :param secret: the name of a Secret in `namespace` that stores the server's certificate (see `SharedCertificate`).
+        If set, this certificate is used instead of `tls`.
     :param host_paths: the allowed host paths. A Dataset whose path is not allowed is not sent to its node.
     """
 
@@ -116,12 +117,13 @@ class EdgeLayer:
         return self._server.port(timeout)
 
     def run(self, stop: threading.Event) -> None:
-        """Take over from the earlier leader, then serve until `stop` is set. Raises ListenError."""
+        """Load what the previous leader sent to the nodes, then serve until `stop` is set. Raises ListenError."""
         self._wait_for_controllers(stop)
         while not stop.is_set():
             try:
-                # Read the ledger before listing the objects. An object that is created after the list is still
-                # claimed by its controller.
+                # Read the ledger (the record of what was sent to each node) first, and then list which of those objects
+                # still exist. The list misses an object that is created later, but that object's controller still
+                # declares it as desired.
                 ledger = self._ledger.load()
                 existing = self._existing(ledger)
                 if self._certificate is not None:
@@ -148,15 +150,16 @@ class EdgeLayer:
                     stop.wait(_POLL)
 
     def _wait_for_claims(self, stop: threading.Event) -> None:
-        """Give the learning jobs that are in progress time to claim their nodes.
+        """Give the controllers time to call `claim` for each learning job that is in progress.
 
-        This is needed when taking over from upstream Sedna's manager, which leaves no ledger. A node sends its queued
-        results as soon as it connects. If a job has not claimed the node by then, the job's results would be dropped.
+        This is needed when taking over from upstream Sedna's manager, which leaves no record of what it sent to the
+        nodes. A node sends its queued results as soon as it connects. Results are accepted only for jobs that the node
+        is known to have, so they would be dropped if `claim` had not been called for their job by then.
         """
         jobs: set[Key] = set()
         for kind in ("IncrementalLearningJob", "LifelongLearningJob"):
             for namespace in self._namespaces or [""]:
-                with suppress(InformersError):  # at worst, a round is repeated
+                with suppress(InformersError):  # at worst, a job's results are dropped and it repeats the round
                     found = self._client.resource(API_VERSION, kind).iterate(namespace=namespace or None)
                     jobs |= {Key.of(job) for job in found if job.get("status")}
         for _ in range(round(FIRST_CLAIMS / _POLL)):
@@ -164,7 +167,7 @@ class EdgeLayer:
                 return
 
     def _existing(self, ledger: dict[str, Record]) -> set[Key]:
-        """Return the keys of the objects in the cluster, for each kind and namespace that appears in the ledger."""
+        """Return the keys of the objects in the cluster, for each kind and namespace that appears in `ledger`."""
         places = {(key.kind, key.namespace) for record in ledger.values() for key in record}
         existing = set()
         for kind in KINDS:
@@ -172,7 +175,8 @@ class EdgeLayer:
                 try:
                     found = self._client.resource(API_VERSION, kind).iterate(namespace=namespace)
                     existing |= {Key(kind.lower(), obj.namespace, obj.name) for obj in found}
-                except (KindNotFoundError, ForbiddenError):  # the objects may still exist, so the nodes must keep them
+                # The objects cannot be listed but might still exist. Count them as existing, so the nodes keep them.
+                except (KindNotFoundError, ForbiddenError):
                     place = (kind.lower(), namespace)
                     existing |= {key for record in ledger.values() for key in record if key[:2] == place}
         return existing

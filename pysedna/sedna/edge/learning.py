@@ -1,24 +1,27 @@
 """Builds the `EdgeObject` that local controllers get for an incremental or lifelong learning job. Does no I/O.
 
-A local controller reads the job's last condition and the results of earlier stages. It tracks new samples only in
-memory. So the manager also sends the round number and the number of samples used so far, and sometimes a replay (see
-`EdgeObject`).
+A local controller reads the job's last condition and the results of earlier stages. It tracks which samples are new
+only in memory, and forgets that on a restart. So the manager also sends the round number and the number of samples used
+so far. Sometimes the manager first sends a *replay*: an earlier state of the job, which makes the local controller
+collect the same samples again (see `EdgeObject`).
 
-From its second training on, a local controller looks up a trained model that has the format of the initial Model, and
-panics if there is none. The local controller counts trainings itself, even while the manager is unreachable. So the
-manager always includes a trained model, and falls back to the initial model if nothing has been trained yet.
+For each training after the first, a local controller looks up a trained model that has the format of the initial Model,
+and panics if there is none. The local controller counts trainings itself, even while the manager is unreachable, so the
+manager cannot know when that lookup happens. The manager therefore always includes a trained model. If nothing has been
+trained yet, the initial model takes its place.
 
 A local controller reads many parts of a job only once. A change to such a part takes effect only when the job is
 deleted from the node and sent again:
 
 - After a change to the triggers, to `outputDir`, or to the URL, format or devices of a Model, the round starts over.
   This gives the job a new `EdgeObject.identity`.
-- The round number and the number of used samples are read again after a new identity, or when the local controller has
-  less in-memory state than `EdgeObject.needs` requires.
+- The local controller reads the round number and the number of used samples again whenever the job is deleted and sent
+  again. That happens after a new identity, or when the local controller has less in-memory state than
+  `EdgeObject.needs` requires.
 - A change to the address or credentials of the storage changes `EdgeObject.keys`. The job is then sent again before the
   local controller's next step.
-- The local controller keeps a pointer to the job's Dataset, so the job is sent again after `EdgeObject.dataset` was
-  deleted from the node.
+- The local controller keeps a pointer to the job's Dataset (`EdgeObject.dataset`). If that Dataset is deleted from the
+  node, the pointer is stale, so the job is sent again.
 
 After a reconnect, the manager does not know what the local controller has read. So the job is sent again before the
 local controller's next step.
@@ -102,16 +105,17 @@ def edge_learning_job(
         }
         status = {"conditions": [_with_all_fields(condition) for condition in shown]}
         # JobConfig holds the local controller's internal state. It stays nil if the job cannot be set up, for example
-        # on a read-only disk, and the local controller then panics when the job is deleted. Sending an empty JobConfig
-        # makes Go's JSON decoder allocate the struct if it is nil, and does not change an existing struct.
+        # on a read-only disk, and the local controller then panics when the job is deleted. To prevent the panic, send
+        # an empty JobConfig. Go's JSON decoder then allocates the struct if it is nil, and keeps an existing struct.
         return content_of(job, spec, annotations, status=status, JobConfig={})
 
     spec = _spec(job)
     fallback = [] if initial is None else [model_reference(json.loads(initial.content)["spec"])]
     starting_point = _result(TRAIN, [*base_models(conditions), *fallback])
-    # After a hot update, a local controller does not perform another until it has handled Train/Waiting, which requires
-    # the Dataset. A local controller that only relays reports does not have the Dataset, so it gets the job with a new
-    # identity in each round (kubeedge/sedna#381).
+    # After a hot update (a model change in a running inference worker), a local controller performs no further hot
+    # update until it has handled the state Train/Waiting. A local controller that only relays reports cannot handle
+    # that state, because it does not have the Dataset. To reset such a local controller, give the job a new identity in
+    # each round, so that the job is deleted from the node and sent again (kubeedge/sedna#381).
     epoch = [] if decides else [str(base.get("round", 0))]
     replay = None
     if decides and current == (EVAL, WAITING):
@@ -119,8 +123,9 @@ def edge_learning_job(
         waiting = {"type": WAITING, "status": "True", "stage": TRAIN}
         replay = content([starting_point, waiting], never_triggered, base.get("samples", 0))
     is_new = current == (TRAIN, WAITING) and not base.get("round") and not base.get("start")
-    # Upstream Sedna's manager sends the real hot-update directory in every state. So a job with hot updates needs
-    # `before_delete` in every state, or the local controller might delete that directory together with the job.
+    # When a job is deleted from a node, the local controller also deletes the hot-update directory that it last
+    # received for the job. Upstream Sedna's manager sends the real directory in every state, and might have sent this
+    # job. So a job with hot updates always needs `before_delete`, which first replaces the real path with a dummy path.
     is_hot = spec["deploySpec"].get("model", {}).get("hotUpdateEnabled")
     return EdgeObject(
         Key.of(job),
@@ -140,12 +145,14 @@ def needed_memory(content: Mapping[str, Any]) -> Memory:
     """Return the in-memory state that a local controller must have for this report to be accepted.
 
     While a local controller is disconnected, it may start several trainings, each with a part of the new samples.
-    Accepting one of these Train/Ready reports would lose the samples of the other trainings. So they are all ignored.
-    After each reconnect, a waiting job is sent again, and the local controller starts one training with all samples.
+    Accepting one of the resulting Train/Ready reports would lose the samples of the other trainings, so all these
+    reports are ignored. Instead, a waiting job is sent again after each reconnect, and the local controller then starts
+    one training with all samples.
 
-    The local controller must also repeat its decision on a deployment after a reconnect. If it got the job from
-    upstream Sedna's manager, it copies the model to a path inside its own container and still reports success. This
-    rule does not apply to the report of a hot update, which comes from the worker and is recognized by its output.
+    After a reconnect, the local controller must also decide again whether to deploy the new model, because its earlier
+    report cannot be trusted. If the local controller got the job from upstream Sedna's manager, it copies the model to
+    a path inside its own container and still reports success. This rule does not apply to the report that a running
+    inference worker has loaded a new model (a hot update). That report is recognized by having an `output`.
     """
     if content.get("phase") == DEPLOY and content.get("output") is None:
         return Memory.REPLAYED
@@ -167,8 +174,8 @@ def _visible_conditions(job: Object, conditions: Sequence[Condition], starting_p
 def _result(stage: str, models: Sequence[Mapping[str, Any]]) -> Condition:
     """Return a Completed condition for a stage, with `models` as its output.
 
-    An empty list is sent as null. In every state of the Deploy stage, the local controller of a lifelong job reads the
-    first element of a non-null list without checking whether the list is empty.
+    An empty list is sent as null. In the Deploy stage, the local controller of a lifelong job reads the first element
+    of any list that is not null, and would crash on an empty list.
     """
     data = {"output": {"models": models or None}}
     return {"type": COMPLETED, "status": "True", "stage": stage, "data": to_json(data)}
@@ -186,9 +193,9 @@ def _progress(conditions: Sequence[Condition], base: Mapping[str, Any]) -> tuple
 def _hot_update_file(job: Object, shown: tuple[str, str]) -> str:
     """Return the path of the file through which the local controller announces a new model to the inference worker.
 
-    When a job is deleted from the node, the local controller also deletes the directory of this file. So the real path
-    is returned only during a hot update (Deploy/Running). In all other states, including the `before_delete` state, the
-    path is in a directory that does not exist.
+    When a job is deleted from the node, the local controller also deletes the directory of this file. To protect the
+    directory, the real path is returned only while a new model is being handed over (the state Deploy/Running). In all
+    other states, including the state that is sent just before a delete, the path is in a directory that does not exist.
     """
     return (
         f"{hot_update_directory(job)}/{HOT_UPDATE_FILE}"
@@ -198,10 +205,10 @@ def _hot_update_file(job: Object, shown: tuple[str, str]) -> str:
 
 
 def _spec(job: Object) -> dict[str, Any]:
-    """Return a copy of the job's spec in which the metric of the deploy trigger has an index.
+    """Return a copy of the job's spec in which the deploy trigger's metric has an index, as in `precision[0]`.
 
-    A metric is a list. Without an index, the local controller would compare the whole list with the threshold, and the
-    list would never count as greater.
+    The value of a metric is a list of numbers. Without an index, the local controller would compare the whole list with
+    the threshold, and the list would never count as greater than the threshold.
     """
     spec: dict[str, Any] = copy.deepcopy(job.to_dict()["spec"])
     condition = (spec["deploySpec"].get("trigger") or {}).get("condition")
@@ -211,7 +218,10 @@ def _spec(job: Object) -> dict[str, Any]:
 
 
 def _with_scores(models: Sequence[Mapping[str, Any]], job: Object) -> list[dict[str, Any]]:
-    """Return the evaluated models with their metrics. For an incremental job, keep only the number to compare."""
+    """Return the evaluated models with their metrics.
+
+    For an incremental job, the metrics are reduced to the one number that the deploy trigger compares.
+    """
     if job.kind != "IncrementalLearningJob":
         return [{**model_reference(model), "metrics": model.get("metrics")} for model in models]
     trigger = job["spec"]["deploySpec"]["trigger"]["condition"]["metric"]

@@ -1,7 +1,7 @@
 """`Ledger`: records which objects may exist on each edge node, in one ConfigMap per node.
 
-If a job is deleted while no manager is running, its objects stay on the nodes. The next manager reads the ledger to
-find those objects and delete them from the nodes.
+If a job is deleted while no manager is running, its objects stay on the nodes. The next manager that becomes the leader
+reads the ledger to find those objects and delete them from the nodes.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class Ledger:
         self._namespace = namespace
 
     def load(self) -> dict[str, Record]:
-        """Return the records of all nodes."""
+        """Return, for each node, the objects that the ledger lists for the node."""
         records = {}
         for found in self._maps.iterate(namespace=self._namespace, label_selector=LABEL):
             try:
@@ -40,7 +40,7 @@ class Ledger:
         return records
 
     def save(self, node: str, record: Record) -> None:
-        """Write the record of a node. `Shares` ensures that a record fits into a ConfigMap."""
+        """Write the list of a node's objects to its ConfigMap. `Shares` ensures that the list is small enough."""
         objects = {str(key): identity for key, identity in sorted(record.items())}
         data = {"node": node, "objects": json.dumps(objects)}
         key = ObjectKey(self._namespace, _name(node))

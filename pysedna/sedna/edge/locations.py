@@ -1,8 +1,8 @@
 """Checks which host paths jobs may use, and which paths and URLs a local controller can open. Does no I/O.
 
-A local controller ignores a URL that Go's `url.Parse` rejects or that has a scheme other than s3. It panics on an s3
-URL without credentials, and on a directory for which `stat` fails with any error other than "not found". The panic
-recurs every time the local controller restarts.
+A local controller ignores a URL that Go's `url.Parse` rejects or that has a scheme other than s3. The local controller
+panics on an s3 URL without credentials. It also panics on a directory for which `stat` fails with any error other than
+"not found". Such a panic recurs every time the local controller restarts.
 
 Only the text of a path is checked, because the manager cannot see the symbolic links on a node.
 """
@@ -18,7 +18,7 @@ from informers.support import checked, redact_url
 SYSTEM_DIRECTORIES = (
     *("/bin", "/boot", "/dev", "/efi", "/etc", "/home", "/lib", "/lib32", "/lib64", "/libx32"),
     *("/proc", "/root", "/run", "/sbin", "/sys", "/usr", "/var"),
-    *("/nix", "/ostree", "/snap", "/sysroot"),  # where some distributions keep the system
+    *("/nix", "/ostree", "/snap", "/sysroot"),  # where some Linux distributions keep their system files
     *("/opt/bin", "/opt/cni", "/opt/containerd", "/opt/nri", "/srv/kubernetes"),
     "/rootfs",  # where the node's root file system is mounted in the local controller's container
 )
@@ -47,7 +47,7 @@ class HostPaths:
                 raise ValueError(f"expected an absolute path without '..', got {path!r}")
 
     def check(self, path: str) -> str | None:
-        """Return why jobs may not use this host path, or None if they may.
+        """Return why jobs are not allowed to use this host path, or None if the path is allowed.
 
         :param path: a file or directory. A path that is relative or contains `..` is rejected.
         """
@@ -67,7 +67,7 @@ class HostPaths:
         return None
 
     def check_url(self, url: str) -> str | None:
-        """Return why jobs may not use this URL, or None if they may.
+        """Return why jobs are not allowed to use this URL, or None if the URL is allowed.
 
         A URL without a scheme is a host path, and is passed to `check`. A URL with a scheme is always allowed.
 

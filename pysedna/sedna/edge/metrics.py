@@ -1,4 +1,4 @@
-"""Prometheus metrics of the message layer to the edge, computed when they are read."""
+"""Prometheus metrics about the edge nodes and their reports. The values are computed at each scrape."""
 
 from __future__ import annotations
 

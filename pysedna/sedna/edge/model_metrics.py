@@ -1,9 +1,10 @@
 """Converts the model metrics that workers report, for the status and for deploy triggers. Does no I/O.
 
-To evaluate a deploy trigger, a local controller compares one element of one metric. It accepts only lists of numbers,
-and crashes if the deployed model's list is shorter than the new model's list. So the manager sends a list that contains
-only the number to compare. That number is the element at the trigger's index, or the mean over all classes if the
-trigger has no index.
+A deploy trigger is the condition under which a job deploys a newly trained model. To evaluate the trigger, a local
+controller compares one element of one metric. The local controller accepts only lists of numbers as metrics, and
+crashes if the deployed model's list is shorter than the new model's list. So the manager sends a list that contains
+only the number to compare. If the trigger has an index, as in `precision[1]`, that number is the element at the index.
+Otherwise it is the mean of the list, which has one element per class.
 """
 
 from __future__ import annotations
@@ -21,7 +22,10 @@ _TRIGGER = re.compile(r"(?P<name>.*?)(?P<delta>_delta)?\s*(\[(?P<index>\d{1,9})\
 
 
 def status_metrics(metrics: Any) -> list[dict[str, str]]:
-    """Convert reported metrics to `status.metrics` entries, sorted by name. Omit metrics that exceed the limits."""
+    """Convert reported metrics to `status.metrics` entries, sorted by name.
+
+    Metrics that exceed `MAX_METRIC_LENGTH` are omitted, and at most `MAX_METRICS` entries are returned.
+    """
     items = sorted(metrics.items()) if isinstance(metrics, Mapping) else []
     texts = [(key, value if isinstance(value, str) else json.dumps(value)) for key, value in items if key]
     return [
@@ -37,7 +41,7 @@ def is_number(value: Any) -> bool:
 
 
 def metric_name(trigger: str) -> str:
-    """Return the metric that a trigger reads: `precision` for `precision_delta[1]`."""
+    """Return the name of the metric that a trigger reads, for example `precision` for `precision_delta[1]`."""
     return _parse(trigger)["name"]
 
 
@@ -56,7 +60,10 @@ def score(model: Mapping[str, Any], trigger: str) -> float | None:
 
 
 def edge_trigger(trigger: str) -> str:
-    """Return the trigger metric to send to a local controller. It selects the single number from `edge_metrics`."""
+    """Return the trigger's metric expression as it is sent to a local controller, with the index `[0]`.
+
+    The index is always 0, because `edge_metrics` reduces the metric to a list with a single number.
+    """
     parts = _parse(trigger)
     return f"{parts['name']}{parts['delta'] or ''}[0]"
 

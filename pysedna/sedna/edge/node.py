@@ -3,22 +3,24 @@
 The protocol has no acknowledgements, but a local controller answers a WebSocket ping only after it has read all earlier
 frames. So frames are sent one at a time, each followed by a ping. The pong shows only that the frame was read, not that
 it was handled. A local controller handles frames concurrently, and crashes if it gets many at once. The manager
-therefore uses these delays, in seconds:
+therefore uses the following delays, in seconds:
 
 - GAP is the pause after each frame.
 - SETTLE is the pause between two frames about the same object. Without this pause, the local controller might handle
   the second frame before the first.
 - REPEAT is the time after which the last frame about an object is sent once more, in case the local controller was
   restarted before it had written the change to disk. An insert is not repeated if the node has reported on the object
-  in the meantime. A delete counts as done only after it was repeated, because nothing else would send it again.
-- REPLAY is the time that a local controller gets to collect samples again after a replay (see `EdgeObject`).
+  in the meantime. A delete counts as done only after it was repeated. The manager forgets the object once the delete is
+  done, so a delete that was lost would never be sent again.
+- REPLAY is the pause after a replay, which is an earlier state of a job that makes the local controller collect its
+  samples again (see `EdgeObject`).
 
 When a node reconnects, its local controller may have restarted and lost its state, so all objects are sent again.
 
-Before an object is sent for the first time, it must be recorded in the ledger (see `Save`). Otherwise the object would
-be left behind on the node if its job was deleted during a change of leaders. An object is held back while its namespace
-has no room in the ledger (see `Shares`). Namespaces are served in turn, so that a namespace with many changes does not
-delay the other namespaces.
+The *ledger* is a ConfigMap that records which objects may exist on the node. Before an object is sent for the first
+time, it must be recorded in the ledger (see `Save`). Otherwise the object would be left behind on the node if its job
+was deleted during a change of leaders. An object is held back while its namespace has no room in the ledger (see
+`Shares`). The namespaces take turns in sending frames, so that a namespace with many changes does not delay the others.
 
 New storage credentials are sent only after the node has been authenticated again. The credentials may have been rotated
 because they were stolen, and a node whose access was revoked must not receive the replacements.
@@ -41,7 +43,7 @@ REPEAT = 30.0
 REPLAY = 25.0
 
 Record: TypeAlias = dict[Key, str]
-"""A node's entry in the ledger. It maps each object that may exist on the node to its `EdgeObject.identity`."""
+"""The content of a node's ledger ConfigMap: each object that may exist on the node, with its `EdgeObject.identity`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,7 +57,10 @@ class Send:
 
 @dataclass(frozen=True, slots=True)
 class Save:
-    """An instruction to write a record to the ledger. Call `on_saved` on success, and `on_save_failed` on failure."""
+    """An instruction to write the list of the node's objects (`record`) to the node's ledger ConfigMap.
+
+    Call `on_saved` on success, and `on_save_failed` on failure.
+    """
 
     record: Record
 
@@ -77,8 +82,8 @@ class _Delivery:
     :param content: the JSON that was sent last, or None if nothing was sent on this connection.
     :param since: the time at which the local controller acknowledged `content`.
     :param repeat: the time at which the last frame should be sent once more.
-    :param keys: the `EdgeObject.keys` of the insert that created the object on the node, or None if that insert may
-        have been sent on an earlier connection.
+    :param keys: the hash of the storage credentials (`EdgeObject.keys`) in the insert that created the object on the
+        node. It is None if that insert might have been sent on an earlier connection.
     """
 
     identity: str
@@ -99,8 +104,8 @@ class _Task:
     """A frame that should be sent at the time `due`.
 
     :param repeats: whether the same frame was sent before.
-    :param removes: whether the frame deletes an object, or carries the `EdgeObject.before_delete` state ahead of a
-        delete.
+    :param removes: whether the frame is part of deleting an object. That is true for the delete itself, and for the
+        insert of `EdgeObject.before_delete` that precedes a delete.
     """
 
     due: float
@@ -121,7 +126,7 @@ class _Task:
 
 @dataclass(frozen=True, slots=True)
 class _Failure:
-    """A record that could not be written to the ledger, and the time at which to retry the write."""
+    """A failed write of `record` to the node's ledger ConfigMap, and the time at which to retry the write."""
 
     record: Record
     reason: str
@@ -135,7 +140,7 @@ class EdgeNode:
         self.connected = False
         self._desired: dict[Key, EdgeObject] = {}
         self._deliveries: dict[Key, _Delivery] = {}
-        self._open: set[Key] = set()  # keys that may need a frame, now or later
+        self._open: set[Key] = set()  # the objects for which a frame might have to be sent, now or later
         self._undecided: set[Key] = set()
         self._in_flight: _Task | None = None
         self._quiet_until = 0.0
@@ -145,13 +150,13 @@ class EdgeNode:
         self._shares = Shares()
         self._claimed_with: dict[Key, frozenset[Key]] = {}
         self._served: dict[str, float] = {}  # when the last frame for each namespace was sent
-        self._keys_since: dict[Key, float] = {}  # when the credentials of each desired object last changed
+        self._keys_since: dict[Key, float] = {}  # when the storage credentials of each desired object last changed
         self._checked = math.inf
 
     def restore(self, record: Mapping[Key, str]) -> None:
-        """Load the ledger record that the previous manager left. Call this method before the first `connect`.
+        """Load the list of objects that the previous leader sent to the node. Call this before the first `connect`.
 
-        Recorded objects that no controller has claimed stay on the node until `release` is called for them.
+        A listed object that is not desired yet is kept on the node until `release` is called for it.
         """
         self._saved = dict(record)
         self._deliveries = {key: _Delivery(identity) for key, identity in record.items()}
@@ -161,7 +166,7 @@ class EdgeNode:
             self._shares.request(key)
 
     def release(self, key: Key) -> None:
-        """Allow an object that the previous manager sent to be deleted from the node, unless it is still desired."""
+        """Allow an object that the previous leader sent to be deleted from the node, unless it is still desired."""
         self._undecided.discard(key)
         self._open.add(key)
 
@@ -189,7 +194,10 @@ class EdgeNode:
         self._open.add(key)
 
     def withheld(self, key: Key) -> str | None:
-        """Return why the ledger prevents a desired object from being sent, or None if it does not."""
+        """Return why a desired object is held back, or None if it is not.
+
+        An object is held back if it cannot be recorded in the ledger, the ConfigMap that lists the node's objects.
+        """
         if self._shares.is_waiting(key):
             return (
                 f"namespace {key.namespace} has used up its share of the node's ledger; delete unused Datasets or jobs"
@@ -203,15 +211,20 @@ class EdgeNode:
         self._checked = at
 
     def unchecked_since(self) -> float | None:
-        """Return since when changed credentials have been waiting for the node to be authenticated again, or None."""
+        """Return since when new storage credentials have been held back until the node is authenticated again.
+
+        Returns None if no credentials are held back.
+        """
         return min((since for since in self._keys_since.values() if since > self._checked), default=None)
 
     def wants(self, key: Key) -> bool:
-        """Return whether the node should have this object, and so may report on it.
+        """Return whether the node should have this object. Only then are the node's reports on the object accepted.
 
-        Objects that the previous manager sent also count until they are claimed or released, because a node sends its
-        reports as soon as it reconnects. If an object's identity has changed, the result is False until the new
-        identity is sent, because the node's reports are still about the old object.
+        A node sends its reports as soon as it reconnects, possibly before the controllers have declared which objects
+        are desired. So the result is also True for an object that the previous leader sent, until `release` is called.
+
+        If an object has to be replaced on the node (its `EdgeObject.identity` has changed), the result is False until
+        the replacement is sent. Until then, the node's reports are still about the old object.
         """
         desired, delivery = self._desired.get(key), self._deliveries.get(key)
         if desired is None:
@@ -239,8 +252,9 @@ class EdgeNode:
     def connect(self, now: float) -> None:
         """Record a new connection, and schedule all objects to be sent again.
 
-        The local controller may have lost its state. It may also have received a frame just before it reconnected, so
-        the first frame about each object that was sent earlier is delayed by SETTLE.
+        The local controller might have lost its state. It might also have received a frame just before it reconnected,
+        and could handle two frames about one object in the wrong order if they arrive close together. So objects that
+        were sent earlier are sent again only after a pause of SETTLE seconds.
         """
         self.connected, self._in_flight, self._quiet_until = True, None, now + GAP
         self._deliveries = {
@@ -251,7 +265,7 @@ class EdgeNode:
             self._failure = replace(self._failure, retry=now)
 
     def disconnect(self) -> None:
-        """Record that the connection has ended. An unacknowledged frame may or may not have arrived."""
+        """Record that the connection has ended. It is unknown whether an unacknowledged frame has arrived."""
         self.connected, self._in_flight = False, None
 
     def next(self, now: float) -> Send | Save | Wait:
@@ -309,13 +323,14 @@ class EdgeNode:
             self._deliveries[key] = replace(delivery, repeat=None)
 
     def on_saved(self, record: Record) -> None:
-        """Note that `record` was written to the ledger."""
+        """Note that the list of the node's objects (`record`) was written to the node's ledger ConfigMap."""
         self._saved, self._saving, self._failure = record, False, None
 
     def on_save_failed(self, record: Record, reason: str, retry: float) -> None:
-        """Note that writing `record` to the ledger failed, although the write may still have been applied.
+        """Note that writing the list of the node's objects (`record`) to the node's ledger ConfigMap failed.
 
-        The same record is not written again before the time `retry`, unless the node reconnects.
+        The API server might have applied the write despite the error. The same record is not written again before the
+        time `retry`, unless the node reconnects.
         """
         self._saving, self._failure = False, _Failure(record, reason, retry)
 
@@ -333,15 +348,17 @@ class EdgeNode:
     def _tasks(self, now: float) -> list[_Task]:
         """Return the next frame for each object, but hold back jobs while Datasets or Models have yet to be sent.
 
-        A local controller looks up a job's Dataset and Models only once, when it first sees the job.
+        A local controller looks up a job's Dataset and Models only once, when it first sees the job, so they must
+        arrive before the job.
         """
         tasks = [task for key in list(self._open) if (task := self._task(key, now)) is not None]
         if not tasks:
             self._served.clear()
         keys = (task.send.key for task in tasks if not task.repeats)
         missing = {key for key in keys if key.kind in _RANKS and key in self._desired}
-        # Normally, an unsent Dataset or Model holds back all jobs in its namespace. If writing it to the ledger has
-        # failed, it may never be sent, so it holds back only the jobs that depend on it.
+        # Normally, an unsent Dataset or Model holds back all jobs in its namespace. But a Dataset or Model that could
+        # not be recorded in the node's ledger ConfigMap might never be sent. Such an object holds back only the jobs
+        # that depend on it.
         early = {key.namespace for key in missing if self._failure is None or key in self._saved}
 
         def is_early(key: Key) -> bool:
@@ -353,7 +370,7 @@ class EdgeNode:
         return [task for task in tasks if task.send.key.kind in _RANKS or task.removes or not is_early(task.send.key)]
 
     def _is_unrecorded(self, task: _Task) -> bool:
-        """Return whether the ledger must be written before this frame is sent."""
+        """Return whether the frame's object must be recorded in the node's ledger ConfigMap before it is sent."""
         if task.send.operation != "insert" or task.repeats:
             return False
         return self._saved.get(task.send.key) != self._after_insert(task.send).identity
@@ -369,8 +386,9 @@ class EdgeNode:
         if change is not None:
             if change.operation == "insert" and self._keys_since.get(key, -math.inf) > self._checked:
                 return _Task(math.inf, change)
-            # Frames that belong to a removal are sent first. But if nothing was sent on this connection yet, the local
-            # controller may have restarted and needs the Models first, so `before_delete` counts as an ordinary insert.
+            # Frames with `removes` are sent first. They include the insert of `before_delete`, the harmless state that
+            # precedes a delete. But if the object was not sent on this connection yet, the local controller might have
+            # restarted and would need the job's Models first. In that case, `before_delete` is an ordinary insert.
             parts = delivery is not None and delivery.content is not None and self._is_outdated(key)
             removes = change.operation == "delete" or parts
             return _Task(delivery.not_before if delivery else 0.0, change, removes=removes)
@@ -378,14 +396,19 @@ class EdgeNode:
             again = Send("delete", key) if delivery.deleted else Send("insert", key, delivery.content or b"{}")
             return _Task(delivery.repeat, again, repeats=True, removes=delivery.deleted)
         if delivery is not None and delivery.deleted:
-            if now < delivery.not_before:  # keep the entry, so that a re-created object still waits for SETTLE
+            # If the object is created again, its insert must wait until `not_before`. Otherwise the local controller
+            # might handle the insert before the delete. Keep the entry in `_deliveries` until that time has passed.
+            if now < delivery.not_before:
                 return _Task(delivery.not_before, Send("delete", key), repeats=True, removes=True)
             del self._deliveries[key]
         self._close(key)
         return None
 
     def _close(self, key: Key) -> None:
-        """Note that an object needs no more frames. If the object is gone, free its ledger space for other objects."""
+        """Note that an object needs no more frames.
+
+        If the object is neither desired nor on the node, free its space in the node's ledger ConfigMap.
+        """
         self._open.discard(key)
         if key not in self._desired and key not in self._deliveries:
             self._open.update(self._shares.release(key))
@@ -414,8 +437,8 @@ class EdgeNode:
     def _lose_samples(self, dataset: Key) -> None:
         """Mark the jobs that use a deleted Dataset as having lost their in-memory state.
 
-        In the local controller, a job keeps its pointer to the deleted Dataset, and gets no samples from a Dataset that
-        is created again.
+        In the local controller, a job keeps its pointer to the deleted Dataset. Even if the Dataset is created again,
+        the job gets no samples from the new Dataset.
         """
         for key, desired in self._desired.items():
             if desired.dataset == dataset and key in self._deliveries:
@@ -429,10 +452,10 @@ class EdgeNode:
         return _Delivery(desired.identity, send.content, desired.needs, keys=desired.keys)
 
     def _save(self, record: Record) -> Save:
-        """Return the instruction to write `record` to the ledger.
+        """Return the instruction to write the list of the node's objects (`record`) to the node's ledger ConfigMap.
 
-        Until the write succeeds, the ledger may hold either the old or the new record. So only the entries that are in
-        both records count as saved.
+        Until the write succeeds, the ConfigMap might hold either the old or the new list. So only the entries that are
+        in both lists count as saved.
         """
         self._saved = {key: identity for key, identity in self._saved.items() if record.get(key) == identity}
         self._saving = True

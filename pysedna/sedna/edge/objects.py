@@ -1,8 +1,8 @@
 """`EdgeObject`: the form in which a job, Model or Dataset is sent to a local controller.
 
-A local controller decodes each insert on top of the object that it already has, so a missing field keeps its old value.
-Some changes take effect only if the object is first deleted from the node. Such changes give the `EdgeObject` a new
-`identity`.
+The manager sends a new or changed object in an `insert` message. A local controller decodes the message on top of the
+object that it already has, so a field that is missing from the message keeps its old value. Some changes take effect
+only if the object is first deleted from the node. Such changes give the `EdgeObject` a new `identity`.
 
 User annotations are never sent, because the local controller acts on some annotations. For example, when a learning job
 is deleted, the local controller deletes the directory given by the annotation `sedna.io/model-hot-update-config`.
@@ -56,8 +56,10 @@ class Memory(IntEnum):
     """
 
     UNKNOWN = 0
-    REPLAYED = 1  # the local controller has received `EdgeObject.replay` on the current connection
-    COMPLETE = 2  # the local controller has handled the object from the start, all on the current connection
+    # On the current connection, the local controller has received an earlier state of the object (`EdgeObject.replay`),
+    # which made it collect the samples again.
+    REPLAYED = 1
+    COMPLETE = 2  # the local controller has handled the object from the start, without a reconnect in between
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,24 +68,25 @@ class EdgeObject:
 
     :param key: the kind, namespace and name of the object.
     :param content: the JSON to send.
-    :param identity: identifies the incarnation of the object. When it changes, the old object is deleted from the node
-        before the new content is sent.
-    :param secret: whether the content has credentials. If so, it may be sent only to authenticated nodes over TLS.
-    :param needs: the in-memory state that the local controller needs for its next step. If the local controller may
+    :param identity: a hash of the values that cannot be changed in place on the node, such as the UID. When the
+        identity changes, the old object is deleted from the node before the new content is sent.
+    :param secret: whether the content has credentials. If so, it is sent only to authenticated nodes over TLS.
+    :param needs: the in-memory state that the local controller needs for its next step. If the local controller might
         have less state than this, the object is deleted from the node and sent again.
     :param replay: an earlier state of the object, which makes the local controller collect the same samples again. If
         set, it is sent ahead of `content` whenever the object is created on the node.
-    :param before_delete: a harmless state of the object, which is sent before the object is deleted in order to be
-        replaced. It is needed because a local controller that deletes an object also cleans up the paths in the last
-        content that it received.
-    :param keys: identifies credentials that the local controller reads only once. When they change, the object is
-        deleted and sent again. This is postponed while `needs` is `Memory.UNKNOWN`, because workers may be running
-        then, and results that they report between the delete and the insert would be dropped. Unlike a new `identity`,
-        new `keys` do not invalidate the node's reports on the object, and `keys` is not stored in the ledger.
+    :param before_delete: a harmless state of the object. When the object has to be replaced on the node, this state is
+        sent before the delete. It is needed because a local controller that deletes an object also removes the
+        directories that the object's last content refers to.
+    :param keys: a hash of the storage credentials, which the local controller reads only once. When the hash changes,
+        the object is deleted and sent again. The replacement is postponed while `needs` is `Memory.UNKNOWN`. Workers
+        might be running then, and results that they report between the delete and the insert would be dropped. Unlike
+        a new `identity`, a new value of `keys` does not invalidate the node's reports on the object. `keys` is not
+        stored in the ledger, the ConfigMap that records which objects were sent to the node.
     :param dataset: the Dataset from which the job gets its samples. The local controller keeps a pointer to the
         Dataset, so the job gets no more samples once that Dataset has been deleted from the node.
-    :param may_exist: whether the node may already have the object although it is not in the ledger, for example
-        because upstream Sedna's manager sent it.
+    :param may_exist: whether the node might already have the object even if there is no record that it was sent, for
+        example because upstream Sedna's manager sent it.
     """
 
     key: Key
@@ -106,7 +109,7 @@ class EdgeObject:
 
 
 def edge_object(obj: Object) -> EdgeObject:
-    """Return the `EdgeObject` for a job or service for which the local controller only relays worker reports.
+    """Return the `EdgeObject` for a job or service whose local controller does nothing but relay worker reports.
 
     :param obj: a job or service. Its templates, annotations and status are left out.
     """
@@ -117,8 +120,9 @@ def edge_model(obj: Object, credential: Mapping[str, str] | None = None, *, root
     """Return the `EdgeObject` for a Model.
 
     :param credential: the S3 settings from the annotations and data of the Model's Secret.
-    :param root: the directory at which the local controller sees its node's file system. It is prepended to a host
-        path, because the local controller adds no prefix itself when it overwrites the model at the Model's URL.
+    :param root: the directory at which the local controller sees its node's file system. If the Model's URL is a host
+        path, `root` is prepended to it. The local controller does not add this prefix itself when it overwrites the
+        model file.
     """
     spec = dict(obj.to_dict()["spec"])
     if spec["url"].startswith("/"):
@@ -130,15 +134,17 @@ def edge_model(obj: Object, credential: Mapping[str, str] | None = None, *, root
 def edge_dataset(obj: Object, credential: Mapping[str, str] | None = None) -> EdgeObject:
     """Return the `EdgeObject` for a Dataset.
 
-    A local controller keeps counting samples at the URL of the first insert, so a new URL gives the Dataset a new
-    identity. The local controller reports the count only once. Until the count is in the status, the Dataset is
-    therefore deleted and sent again after each reconnect.
+    A local controller keeps counting samples at the URL that it first received. So a new URL gives the Dataset a new
+    `identity`, which makes the manager delete the Dataset from the node and send it again.
+
+    The local controller reports a count only once, and that report can be lost with the connection. Until the status
+    has a count, the Dataset is therefore deleted from the node and sent again after each reconnect.
 
     :param obj: the Dataset, with its status.
-    :param credential: the S3 settings in its Secret: `s3-endpoint`, `ACCESS_KEY_ID` and so on.
+    :param credential: the S3 settings from the Dataset's Secret: `s3-endpoint`, `ACCESS_KEY_ID` and so on.
     """
     spec = dict(obj.to_dict()["spec"])
-    spec["format"] = spec["format"].lower()  # incremental learning reads "txt" only in lower case
+    spec["format"] = spec["format"].lower()  # incremental learning recognizes the format "txt" only in lower case
     counted = "numberOfSamples" in (obj.get("status") or {})
     return EdgeObject(
         Key.of(obj),

@@ -30,7 +30,7 @@ class Rate:
         return seconds if seconds > 1e-6 else 0.0  # ignore rounding errors
 
     def spend(self, key: Hashable, now: float, tokens: float = 1.0) -> float:
-        """Take tokens, even if the bucket goes into debt, and return the seconds to wait before the action."""
+        """Take tokens from a bucket, even if it goes into debt, and return the seconds that the caller should wait."""
         delay = self.delay(key, now)
         self._full_at[key] = max(now, self._full_at.get(key, now)) + tokens * self._interval
         return delay

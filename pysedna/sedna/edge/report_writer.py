@@ -35,7 +35,9 @@ from pysedna.sedna.edge.stages import may_change_state
 from workqueue import ItemExponentialFailureRateLimiter
 
 LIMIT = 10_000
-MOST = 30  # maximum queued reports per node and object; this exceeds the number of phase and status combinations
+# The maximum number of queued reports from one node about one object. It is large enough for one report with each
+# combination of phase and status.
+MOST = 30
 MAX_BYTES = 32 << 20  # maximum total size of all queued reports
 NODE_BYTES = 2 << 20  # no more reports are accepted from a node while its queued reports exceed this size
 WORKERS = 2
@@ -43,7 +45,7 @@ WORKERS = 2
 
 _Subject: TypeAlias = tuple[str | None, str, str] | int
 _Reports: TypeAlias = dict[_Subject, Report]
-"""The queued reports about one object, oldest first. A new report replaces a report with the same `_Subject` key."""
+"""The queued reports about one object, oldest first. A new report replaces a queued report with the same key."""
 
 
 class ReportWriter:
@@ -63,7 +65,7 @@ class ReportWriter:
     def accept(self, report: Report) -> bool:
         """Queue a report, or return False if the queue is full.
 
-        A report that cannot affect the status of its object is dropped, and the result is True.
+        A report that cannot affect the status of its object is dropped instead of queued, and True is returned.
         """
         controller = self._controllers.get(report.key.kind)
         if controller is None or (report.key.kind in STAGED and not may_change_state(report.content)):
@@ -172,7 +174,7 @@ def _write_reports(client: Client, kind: str, name: ObjectKey, reports: _Reports
 
 
 def _write_model_metrics(client: Client, job: Mapping[str, Any], reports: _Reports, now: str) -> Iterator[Object]:
-    """Write the newest reported metrics into the Model of a federated job, even if the job has already completed."""
+    """Write the newest reported metrics to the status of a federated job's Model, even if the job has completed."""
     for report in reversed(reports.values()):
         if metrics := federated_metrics(report.content):
             key = ObjectKey(report.key.namespace, job["spec"]["aggregationWorker"]["model"]["name"])

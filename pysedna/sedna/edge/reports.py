@@ -20,15 +20,16 @@ Fields: TypeAlias = dict[str, Any]
 
 MAX_KNOWLEDGE_LENGTH = 64 << 10  # characters of JSON
 _ROUND = ("Training", "DoTraining")
-# Limits for the metrics in the message of a round's condition. The Model's status has the full list of metrics.
+# Limits on the metrics that a federated job's round condition lists in its message. The Model's status has all metrics.
 _MAX_ROUND_METRICS, _MAX_ROUND_METRIC_LENGTH = 5, 60
 
 
 def apply_report(obj: Mapping[str, Any], report: Report, related: RelatedObjects, now: str) -> Fields | None:
     """Return the status fields that an untrusted report changes, or None if the report is ignored.
 
-    If the node that is responsible for the current stage sends an invalid report, the stage is marked as failed, with
-    the error as its message. Ignoring the report would leave the job stuck, because the node sends no second report.
+    If the node that is responsible for a learning job's current stage sends an invalid report, the stage is marked as
+    failed, with the error as its message. Ignoring the report would leave the job stuck, because the node sends no
+    second report.
 
     :param now: the current time in RFC 3339 format.
     """
@@ -52,12 +53,12 @@ def apply_report(obj: Mapping[str, Any], report: Report, related: RelatedObjects
 
 
 def is_round(condition: Mapping[str, Any]) -> bool:
-    """Return whether this is the condition that says which round a federated job is in."""
+    """Return whether `condition` is the one that shows the current round of a federated job."""
     return (condition.get("type"), condition.get("reason")) == _ROUND
 
 
 def federated_metrics(content: Mapping[str, Any]) -> list[dict[str, str]]:
-    """Return the metrics for the Model of a federated job. Like Sedna, use only the first model in the report."""
+    """Return the metrics for the Model of a federated job. As in upstream Sedna, only the first model is used."""
     first = next(iter(_models(content)), None)
     return status_metrics(first.get("metrics")) if isinstance(first, dict) else []
 
@@ -148,8 +149,9 @@ class _ReportedModel(msgspec.Struct):
 def knowledge_base(models: Any) -> dict[str, Any] | None:
     """Return `status.knowledgeBase` for a lifelong learning job, built from the reported models.
 
-    Returns None if the models describe no knowledge base, or if the result would be too large. The status has room for
-    one number per task model, so the metric whose name comes first alphabetically is used.
+    Returns None if the models describe no knowledge base, or if the result would be too large. A knowledge base
+    consists of several task models, and the status has room for one number for each. If a task model has several
+    metrics, the metric whose name comes first alphabetically is used.
     """
     try:
         reported = msgspec.convert(models, list[_ReportedModel])

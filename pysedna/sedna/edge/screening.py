@@ -2,11 +2,11 @@
 
 A location (a path or URL) in a report is later mounted into a pod or downloaded by a pod, possibly on another node.
 Other local controllers also copy files from such locations. So a report is accepted only if it comes from the node that
-is responsible for the job's current state, and if the job's spec allows all its locations.
+is responsible for the job's current state. In addition, the job's spec must allow every location in the report.
 
 A report is rebuilt from its known fields instead of being stored as it is. Local controllers decode the stored report
-with Go's `encoding/json`, which ignores case, so an unchecked field `URL` would be read as `url`. They also crash on a
-result in which a field has the wrong type.
+with Go's `encoding/json`, which ignores case, so an unchecked field `URL` would be read as `url`. Local controllers
+also crash on a result in which a field has the wrong type.
 """
 
 from __future__ import annotations
@@ -35,9 +35,11 @@ from pysedna.sedna.edge.stages import (
 )
 
 MAX_MODELS = 32  # maximum number of models in one report
-MAX_RESULT_BYTES = 192 << 10  # maximum size as JSON; a status holds several results, and etcd allows 1.5 MiB per object
+# The maximum size of a stored report as JSON. A status holds several reports, and etcd allows 1.5 MiB per object.
+MAX_RESULT_BYTES = 192 << 10
 _MAX_LENGTH = 1024  # maximum length of a location or a format, in characters
-_SPECIAL = re.compile(r"[;?#\\]|%(2e|2f|5c)", re.IGNORECASE)  # `;` separates the locations in MODEL_URLS
+# `;` is rejected because it separates the locations in a worker's environment variable MODEL_URLS.
+_SPECIAL = re.compile(r"[;?#\\]|%(2e|2f|5c)", re.IGNORECASE)
 _WORKERS = {TRAIN: ("trainSpec", "train"), EVAL: ("evalSpec", "eval"), DEPLOY: ("deploySpec", "inference")}
 
 ModelUrl = Callable[[str], str | None]
@@ -55,9 +57,10 @@ class RelatedObjects(Protocol):
 
 
 def may_end_state(node: str | None, job: Mapping[str, Any], related: RelatedObjects) -> bool:
-    """Return whether a report from this node may move a job out of its current state.
+    """Return whether a report from this node is allowed to move a learning job out of its current state.
 
-    The Dataset's node starts a stage, and the node that runs the stage's worker reports the result.
+    Only the node of the job's Dataset can start a stage (Train, Eval or Deploy). Only the node that runs the stage's
+    worker can report the result.
 
     :param node: the node's name, or None for a worker that reported directly. The server accepts direct reports only if
         authentication is off.
@@ -73,10 +76,10 @@ def may_end_state(node: str | None, job: Mapping[str, Any], related: RelatedObje
 
 
 def screen(content: Mapping[str, Any], job: Mapping[str, Any], model_url: ModelUrl) -> dict[str, Any]:
-    """Return the parts of a report that may be stored.
+    """Validate a report, and return the parts that are safe to store in the job's status.
 
-    :param job: the job's spec, and also its status if the status can be trusted.
-    :raises BadReport: if the spec does not allow a location in the report, or the report is malformed or too large.
+    :param job: the job as a mapping. Include its status only if the status can be trusted.
+    :raises BadReport: if the report is malformed or too large, or has a path or URL that the job's spec does not allow.
     """
     stage, status = reported_state(content)
     screened: dict[str, Any] = {"phase": stage, "status": status}
@@ -103,7 +106,8 @@ def _input(given: Any, stage: str, job: Mapping[str, Any], model_url: ModelUrl) 
     directory = stage.lower()
     samples = f"data/{directory}/ROUND/FILE"
     for field, layout in (("dataURL", samples), ("dataIndexURL", samples), ("outputDir", f"{directory}/ROUND")):
-        # Training requires outputDir. Without it, the worker would use the job's outputDir and mount its parent.
+        # For training, the report must contain outputDir. Without it, the worker would fall back to the job's
+        # `spec.outputDir`, and would mount the parent of that directory.
         if given.get(field) or (stage, field) == (TRAIN, "outputDir"):
             pattern = layout.replace("ROUND", "[0-9]{1,9}").replace("FILE", r"\w+\.\w+")
             screened[field] = _below(output, given.get(field), pattern)
@@ -133,7 +137,10 @@ def _input_url(url: Any, model_urls: Sequence[str], job: Mapping[str, Any]) -> s
 
 
 def _trained_urls(job: Mapping[str, Any]) -> list[Any]:
-    """Return the model URLs from the last completed round. They may be outside `outputDir` if it has changed since."""
+    """Return the URLs of the models that the last completed round trained.
+
+    These URLs can be outside `spec.outputDir` if that field was changed after the round.
+    """
     return [model.get("url") for model in base_models(_conditions(job))]
 
 
@@ -171,7 +178,10 @@ def _model(model: Mapping[str, Any], url: str) -> dict[str, Any]:
 
 
 def _below(directory: str, url: Any, pattern: str = ".+") -> str | None:
-    """Return `url` normalized if it is strictly below `directory` and its relative path matches `pattern`, or None."""
+    """Return the normalized `url` if it is strictly below `directory`, and None otherwise.
+
+    Also returns None if the path of `url` relative to `directory` does not match `pattern`.
+    """
     if not _is_text(url):
         return None
     base, parts = _segments(directory), _segments(url)
@@ -189,7 +199,10 @@ def _segments(url: str) -> list[str]:
 
 
 def _finite(value: Any, depth: int = 5) -> Any:
-    """Return a JSON value with deeply nested parts, and numbers that Go cannot decode (such as NaN), set to null."""
+    """Return a copy of a JSON value in which null replaces whatever a local controller should not have to decode.
+
+    This applies to parts that are nested deeper than `depth`, and to numbers that Go cannot decode, such as NaN.
+    """
     if isinstance(value, dict) and depth:
         return {key: _finite(item, depth - 1) for key, item in value.items()}
     if isinstance(value, list) and depth:

@@ -1,8 +1,8 @@
 """`EdgeServer`: the WebSocket server that local controllers connect to. It runs on a single event loop.
 
-Each node has one connection. When a second client connects under the same node name, the server pings the first client,
-and replaces it only if it does not answer. Local controllers reconnect immediately when they are disconnected, so
-without this rule two local controllers with the same name would keep displacing each other.
+Each node has one connection. When a second client connects under the same node name, the server pings the first client.
+The second client replaces the first only if the ping is not answered. Local controllers reconnect immediately when they
+are disconnected, so without this rule two local controllers with the same name would keep displacing each other.
 
 The server authenticates each connected client again periodically. If the credentials are rejected, the server closes
 the connection. If the check cannot be completed, for example because the API server is down, the connection stays open.
@@ -43,11 +43,11 @@ from workqueue.rate_limiters import exponential_delay
 
 _log = logging.getLogger(__name__)
 
-# Edge links are slow, and all nodes connect at once after a restart.
+# These limits allow for slow links to the edge, and for all nodes connecting at once after the manager restarts.
 LIMITS = Limits(connections=5000, buffered_bytes=32 << 20, body_bytes=1 << 20, request_seconds=20.0, grace_seconds=4.0)
 RECHECK = 60.0  # seconds between two authentication checks of a connected client
-CHECK_GAP = 1.0  # minimum seconds between two checks of a client, even if the credentials to send change more often
-RETRY = (1.0, 30.0)  # initial and maximum backoff in seconds after a failed write to the ledger
+CHECK_GAP = 1.0  # minimum seconds between two authentication checks, even if storage credentials change more often
+RETRY = (1.0, 30.0)  # initial and maximum backoff in seconds after a failed write to a node's ledger ConfigMap
 
 SaveRecord = Callable[[str, Record], None]
 RESPONSE_TIMEOUT = 5.0  # seconds without any answer after which a connection counts as dead
@@ -65,8 +65,8 @@ Accept = Callable[[Report], bool]
 class EdgeServer:
     """A server for local controllers. It accepts connections while `run` is running.
 
-    `accept` is called with each incoming report. `save` is called to write a node's record to the ledger. `save` may
-    block, and may raise the errors of the Kubernetes client.
+    `accept` is called with each incoming report. `save` is called to write the list of a node's objects to the node's
+    ledger ConfigMap. `save` may block, and may raise the errors of the Kubernetes client.
     """
 
     def __init__(
@@ -139,7 +139,8 @@ class EdgeServer:
     def _take_worker_report(self, content_type: str, body: bytes) -> web.Response:
         if not isinstance(self._identity, AnyClient):  # workers have no credentials
             return web.Response(status=403, text="workers report to the local controller of their node\n")
-        if content_type != "application/json":  # local controllers require this too, so workers see the same behavior
+        # A local controller also requires this content type, so a worker gets the same answer from either server.
+        if content_type != "application/json":
             return web.Response(status=415, text=f"Content-Type: expected application/json, got {content_type}\n")
         if self._frame_rate.delay(None, time.monotonic()):
             return web.Response(status=429, text="too many reports\n")
@@ -198,7 +199,7 @@ class EdgeServer:
             self._log(logging.INFO, "node %s has disconnected", node)
 
     def _save(self, node: str, record: Record) -> None:
-        """Start writing a node's record to the ledger in the background.
+        """Start writing the list of a node's objects (`record`) to the node's ledger ConfigMap in the background.
 
         The write is not cancelled when the node disconnects, so that the writes for a node stay in order.
         """
@@ -229,7 +230,8 @@ def _ignore(node: str) -> None:
 class Connection:
     """The WebSocket connection to one node. All methods must be called on the server's event loop.
 
-    The `save` callback starts writing a record to the ledger, and returns without waiting for the write.
+    The `save` callback starts writing the list of the node's objects to the node's ledger ConfigMap, and returns
+    without waiting for the write.
     """
 
     def __init__(
@@ -296,7 +298,7 @@ class Connection:
         return True
 
     def cut(self) -> None:
-        """Close the socket immediately. `ended` is set later, once all received reports have been handled."""
+        """Close the socket immediately. The event `ended` is set later, once all received reports have been handled."""
         if self._transport is not None:
             self._transport.abort()
         for pong in self._pongs.values():
@@ -312,8 +314,8 @@ class Connection:
     async def _check_until_revoked(self) -> None:
         """Authenticate the client repeatedly, and return when it is rejected.
 
-        A check runs every `RECHECK` seconds. It runs earlier if new storage credentials are waiting to be sent to the
-        node, because they are sent only after a fresh check.
+        A check runs every `RECHECK` seconds. New storage credentials are sent to the node only after a fresh check, so
+        the check runs earlier if such credentials are waiting.
         """
         last, failures = time.monotonic(), 0
         while True:
@@ -353,7 +355,10 @@ class Connection:
                 await self._idle(step.seconds)
 
     async def _idle(self, seconds: float | None) -> None:
-        """Wait at most `seconds` for the node's state to change. Ping after `KEEPALIVE` to detect a dead peer."""
+        """Wait at most `seconds` for the node's state to change.
+
+        If nothing happens for `KEEPALIVE` seconds, send a ping to detect a dead peer, and return.
+        """
         pause = KEEPALIVE if seconds is None else min(seconds, KEEPALIVE)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(pause):

@@ -1,8 +1,9 @@
 """`Shares`: divides the space in one node's ledger among namespaces. Does no I/O.
 
-A namespace may use a quarter of the space that the other namespaces leave free. So the ledger never overflows, and a
-new namespace still finds room after twenty namespaces have used their full shares. Objects that do not fit wait for
-space in first-in, first-out order.
+The ledger is a ConfigMap that records which objects may exist on the node. Each namespace can use at most a quarter of
+the space that the other namespaces leave free. With this rule, the ledger never overflows, and a new namespace still
+finds room after twenty namespaces have used their full shares. Objects that do not fit wait for space in first-in,
+first-out order.
 """
 
 from __future__ import annotations
@@ -17,12 +18,12 @@ _PARTS = 4
 
 
 def entry_size(key: Key) -> int:
-    """Return the bytes that an object takes in the ledger: its key, its identity and the punctuation of JSON."""
+    """Return the bytes that an object takes in the ledger: its key, its `EdgeObject.identity` and JSON punctuation."""
     return len(str(key)) + 24
 
 
 class Shares:
-    """Tracks which objects have space in a ledger, and which objects are waiting for space.
+    """Tracks which objects have space in a node's ledger ConfigMap, and which objects are waiting for space.
 
     The objects in `recorded` are already in the ledger, so they get space even if they exceed their namespace's share.
     """

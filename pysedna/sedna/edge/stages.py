@@ -30,7 +30,7 @@ AT_WORK = (STARTING, RUNNING)
 DEVICES = "device_soc_versions"
 
 _FITS = {READY: (WAITING,), COMPLETED: AT_WORK, FAILED: (WAITING, *AT_WORK)}
-"""Maps each condition type that a node can report to the types that the job must be in for the report to apply."""
+"""Maps each condition type that a node can report to the types of the job's last condition that it can follow."""
 
 
 def state(conditions: Sequence[Condition]) -> tuple[str, str]:
@@ -45,7 +45,7 @@ def reported_state(content: Mapping[str, Any]) -> tuple[str, str]:
 
 
 def may_change_state(content: Mapping[str, Any]) -> bool:
-    """Return whether a report has a stage and type that could change the state of a job."""
+    """Return whether a report's stage and condition type are ones that can move a job to another state."""
     stage, type = reported_state(content)
     return stage in (TRAIN, EVAL, DEPLOY) and type in _FITS
 
@@ -80,7 +80,7 @@ def put(
     reason: str = "",
     message: str = "",
 ) -> list[Condition]:
-    """Return the conditions with a new condition appended, which replaces any with the same stage and type.
+    """Return the conditions with a new condition appended, and without older conditions of the same stage and type.
 
     :param now: the current time in RFC 3339 format.
     """
@@ -101,11 +101,11 @@ def without_wait(condition: Condition) -> Condition:
 
 
 def put_report(conditions: Sequence[Condition], content: Mapping[str, Any], now: str) -> list[Condition] | None:
-    """Return the conditions after applying a report from a local controller, or a worker's report that it relayed.
+    """Return the conditions after applying a report that a local controller made itself or relayed from a worker.
 
-    Returns None if the report does not match the job's state because it is late, a duplicate, or about another stage.
-    A Ready report must include the input of the stage. Only local controllers send an input, so a worker cannot make a
-    stage Ready.
+    Returns None if the report does not fit the job's last condition. That happens if the report is late, a duplicate,
+    or about another stage. A report that a stage is Ready must include the input of the stage. Only local controllers
+    send an input, so a worker cannot make a stage Ready.
     """
     stage, type = state(conditions)
     phase, status = reported_state(content)
@@ -118,7 +118,9 @@ def put_report(conditions: Sequence[Condition], content: Mapping[str, Any], now:
     if isinstance(output, dict) and output.get("models"):
         data["output"] = {"models": output["models"]}
     if (stage, status) == (DEPLOY, READY) and (store := data_of(newest(conditions, TRAIN, WAITING)).get("store")):
-        data["store"] = store  # copied because the deployed model outlives its round, and the spec may change later
+        # Record the round's output directory and Secret (`store`) with the deployment. The deployed model is still used
+        # after the round has ended, and the job's spec might have changed by then.
+        data["store"] = store
     reason = "ReportedFailure" if status == FAILED else ""
     return put(conditions, stage, status, now, data=data, reason=reason, message="reported by lc")
 
@@ -135,9 +137,10 @@ def base_models(conditions: Sequence[Condition]) -> list[dict[str, Any]]:
 
     The list is empty until the first round has completed.
 
-    Train/Completed holds the result of the latest training, which may be unusable or belong to a failed round. So when
-    a round completes, its result is copied into the Train/Waiting condition. Upstream Sedna's manager makes no such
-    copy but keeps all old conditions, so in that case the result is looked up in the old conditions.
+    The Train/Completed condition cannot be used for this, because it holds the result of the latest training. That
+    result might be unusable or belong to a failed round. So when a round completes, its result is copied into the
+    Train/Waiting condition. Upstream Sedna's manager makes no such copy, but keeps all old conditions. If the copy is
+    missing, the result is therefore looked up in the old conditions.
     """
     kept = data_of(newest(conditions, TRAIN, WAITING)).get("models")
     if isinstance(kept, list) and state(conditions) != (DEPLOY, COMPLETED):

@@ -21,7 +21,8 @@ from pathlib import Path
 _log = logging.getLogger(__name__)
 
 SILENCE = 30.0  # seconds after which the link counts as dead; the manager pings every 10 s
-POLL = 10.0  # seconds between reads of the token file; the kubelet renews a token at least two minutes before expiry
+# Seconds between reads of the token file. The kubelet renews a token at least two minutes before it expires.
+POLL = 10.0
 _NODE_NAME = re.compile(rb"^Node-Name:[^\r\n]*", re.IGNORECASE | re.MULTILINE)
 _CHUNK = 1 << 16
 _FAILURES = (OSError, EOFError, ValueError, asyncio.LimitOverrunError)
@@ -71,7 +72,8 @@ class Tunnel:
             for task in done:
                 task.result()
             if down not in done:
-                # A local controller never sends a report twice, so keep forwarding its data until it disconnects.
+                # A local controller never sends a report twice, so a report that is dropped here would be lost. Keep
+                # forwarding the local controller's data until it disconnects.
                 down.cancel()
                 to_node.write_eof()
                 async with asyncio.timeout(SILENCE):

@@ -7,8 +7,9 @@ The program has these steps:
 3. `cache` downloads the bytes that the node does not have yet, and verifies every file against its hash.
 4. `program` gives the pod its own copy of the files. A running pod therefore never depends on the cache.
 
-The manager learns the result from the exit code and from a termination message with a fixed format (see `outcome`), so
-neither a token nor any text from the hub can reach a status. This module exports only what the manager needs.
+The manager learns the result only from the exit code and from a termination message with a fixed format (see
+`outcome`). So neither a token nor any text from the hub can end up in the status of a job. This module exports only
+what the manager needs.
 """
 
 from pysedna.sedna.hub.outcome import TOKEN, Failure, Report

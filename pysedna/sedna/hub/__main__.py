@@ -1,4 +1,4 @@
-"""`python -m pysedna.sedna.hub URL CACHE DIRECTORY`."""
+"""Runs the download program: `python -m pysedna.sedna.hub URL CACHE DIRECTORY`."""
 
 import sys
 

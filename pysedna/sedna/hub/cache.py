@@ -1,15 +1,18 @@
-"""The files that a node keeps for the next pods of its workers. Several processes may use the cache at the same time.
+"""A cache of model files on a node, so that new pods need not download them again.
 
-`blobs/DIGEST` holds the bytes of one file that have been downloaded so far. Nothing records that a blob is complete or
-intact. Instead, each pod verifies the hash, so neither a power cut nor an administrator can make a damaged file look
-ready.
+Several processes may use the cache at the same time.
+
+The file `blobs/DIGEST` is a *blob*, which holds the bytes of one model file that have been downloaded so far. Nothing
+records that a blob is complete or intact. Instead, each pod verifies the blob's hash. So a blob that a power cut or an
+administrator has damaged is never mistaken for a good file.
 
 A *listing* is the list of files that a Model needs from one commit. The file `leases/WORKER-LISTING.STATE` is a
-*lease*, which says that a worker needs the blobs of a listing. A blob without a lease is deleted. That cannot harm a
-running pod, because each pod has its own copy. A lease never ends while the process that took it is running. Otherwise
-it ends when:
+*lease*, which says that a worker needs the blobs of a listing. A blob without a lease is deleted. Deleting a blob
+cannot harm a running pod, because each pod has its own copy of the files. A lease never ends while the process that
+took it is running. After that process has exited, the lease ends in any of these cases:
 
-- The worker has finished downloading another listing, or has started another download while this one was unfinished.
+- The worker has finished downloading another listing.
+- The lease belongs to an unfinished download, and the worker has started another download.
 - The worker has not started a pod for 30 days. This limit is needed because the cache cannot see that a job is deleted.
 - Another download needs the space.
 """
@@ -51,7 +54,7 @@ class Cache:
         self.lock_file.touch()
 
     def complete_listings(self) -> list[Listing]:
-        """Return the listings that any worker has downloaded completely, the most recently used one first."""
+        """Return the file lists of all completed downloads of any worker, with the most recently used list first."""
         with _locked(self.lock_file):
             leases = sorted(self._leases.glob(f"*{_COMPLETE}"), key=lambda lease: -lease.stat().st_mtime)
             return [listing for lease in leases if (listing := read_listing(lease))]
@@ -63,9 +66,9 @@ class Cache:
 
     @contextmanager
     def lease(self, listing: Listing) -> Iterator[None]:
-        """Protect the blobs of a listing from deletion.
+        """Take a lease, which protects the cached files in `listing` from deletion.
 
-        If the `with` block succeeds, this lease replaces the worker's earlier lease.
+        If the `with` block succeeds, the new lease replaces the worker's earlier lease.
         """
         content = msgspec.json.encode(listing)
         pending = self._leases / f"{self._worker}-{digest(content.decode())}{_PENDING}"
@@ -88,16 +91,18 @@ class Cache:
                 self._end_leases(is_replaced)
 
     def make_room(self, needed: int) -> None:
-        """End the leases of all processes that no longer run, if that frees `needed` bytes."""
+        """Delete the cached files that no running process is using, but only if that frees at least `needed` bytes."""
         with _locked(self.lock_file):
             in_use = self._sizes([lease for lease in self._leases.iterdir() if _is_held(lease)])
             if sum(size_of(blob) for blob in self._blobs.iterdir() if blob.name not in in_use) >= needed:
                 self._end_leases(lambda lease: True)
 
     def provide(self, file: File, fetch: Callable[[File, BinaryIO], None]) -> Path:
-        """Return the path of the verified blob of a file. Call it inside `lease`.
+        """Return the path of the cached copy of `file`, after completing its download and verifying its hash.
 
-        :param fetch: a function that appends the missing bytes to the blob.
+        Call this method inside a `with lease(...)` block, so that no other process deletes the copy.
+
+        :param fetch: a function that appends the missing bytes to the cached copy.
         :raises DownloadError: the bytes that the hub has sent do not match the file's hash.
         """
         path = self._blobs / file.digest
@@ -118,7 +123,7 @@ class Cache:
         return lease.name.startswith(self._worker) and lease.suffix == state
 
     def _end_leases(self, is_over: Callable[[Path], bool]) -> None:
-        """Delete the leases that are expired or selected by `is_over`, and then the blobs that have no lease.
+        """Delete the leases that have expired or that `is_over` selects, and then the files that no lease protects.
 
         The lease of a running process is never deleted. The caller must hold the lock of the cache.
         """
@@ -134,20 +139,23 @@ class Cache:
         return sum(max(0, size - size_of(self._blobs / name)) for name, size in self._sizes(leases).items())
 
     def _sizes(self, leases: list[Path]) -> dict[str, int]:
-        """Return the full size of each blob that these leases need, keyed by the name of the blob."""
+        """Return the full size of each file that these leases protect, keyed by the file's name in the cache."""
         listings = filter(None, map(read_listing, leases))
         return {file.digest: file.size for listing in listings for file in listing.files}
 
 
 def read_listing(path: Path) -> Listing | None:
-    """Return the listing in a file, or None if the file is missing or damaged."""
+    """Return the Listing (a list of model files) that is stored at `path`, or None if it is missing or damaged."""
     with suppress(OSError, ValueError, msgspec.DecodeError):
         return msgspec.json.decode(path.read_bytes(), type=Listing)
     return None
 
 
 def write_listing(path: Path, listing: Listing) -> None:
-    """Store a listing so that it survives a power cut. An existing file with the same content is only touched."""
+    """Write a Listing (a list of model files) to `path`, and sync it to the disk so that it survives a power cut.
+
+    If the file already has this content, only its modification time is updated.
+    """
     if read_listing(path) == listing:
         return path.touch()
     with path.open("wb") as file:

@@ -1,10 +1,10 @@
-"""The three requests that a download sends to a hub: the commit of a revision, its files, and the bytes of a file.
+"""A client for a Hugging Face hub. It requests the commit of a revision, the list of its files, and a file's bytes.
 
-Files are fetched with plain HTTP, which a hub also offers for the files that it keeps in its Xet storage. A request for
-a file resumes after the last byte that has arrived, so no data is lost when a connection drops.
+Files are fetched with plain HTTP. That also works for the files that a hub keeps in Xet, its own storage system. A
+request for a file resumes after the last byte that has arrived, so no data is lost when a connection drops.
 
-The requests are asynchronous for one reason: `asyncio.timeout` limits all steps of a request together, even if a server
-sends one byte at a time. See https://huggingface.co/docs/hub/api.
+The requests are asynchronous only so that we can use `asyncio.timeout`. That timeout limits the total time of a
+request, even if a server sends one byte at a time. See https://huggingface.co/docs/hub/api.
 """
 
 from __future__ import annotations
@@ -56,7 +56,10 @@ class _Entry(msgspec.Struct):
 
 
 class Repository:
-    """A model repository on the hub at `endpoint`. `token` may be empty. `log` gets the progress and the retries."""
+    """A model repository on the hub at `endpoint`.
+
+    `token` is empty for anonymous access. `log` is called with messages about the progress and about retries.
+    """
 
     def __init__(self, endpoint: str, name: str, token: str, log: Callable[[str], None]) -> None:
         if not re.fullmatch(r"[!-~]*", token):  # checked here, because the HTTP client's error would quote the token
@@ -79,7 +82,11 @@ class Repository:
             raise DownloadError(Failure.INCOMPLETE, message) from None
 
     async def _look_up_patiently(self, revision: str) -> tuple[str, list[File]]:
-        """Look up a revision with retries, so that one lost connection does not cause a fallback to an older commit."""
+        """Look up a revision, and retry if the hub is unreachable.
+
+        When the lookup fails, the caller falls back to an earlier download, which may have an older commit. A single
+        lost connection should not have that effect.
+        """
         for _ in range(LOOKUP_ATTEMPTS - 1):
             with suppress(UnreachableError):
                 return await self._look_up(revision)
@@ -99,7 +106,8 @@ class Repository:
     async def _page(self, url: str, type: Any) -> tuple[Any, str]:
         """Return the decoded response, and the query string for the next page.
 
-        Only the query of the `next` link is used, so the token is never sent to another host that the link may name.
+        Only the query string of the response's `next` link is used. The link might name another host, and the token
+        must never be sent there.
         """
         async with self._get(url, {}) as response:
             body = bytearray()
@@ -158,7 +166,7 @@ class Repository:
         # An HTML error page without the hub's headers comes from something else, such as a gateway.
         if code >= 500 or code in (407, 408, 429) or (code >= 400 and not is_of_hub):
             raise UnreachableError(detail)
-        # Without a token, the hub answers 401 both for a private model and for one that does not exist.
+        # To a request without a token, the hub answers 401 both for a private model and for a nonexistent model.
         if response.headers.get("X-Error-Code") == "GatedRepo" or (self._token and code in (401, 403)):
             raise DownloadError(Failure.REJECTED, f"the hub denies access to {self._name}: {detail}")
         if code in (401, 403, 404):
@@ -187,7 +195,7 @@ class _Progress:
 def _new_client() -> httpx2.AsyncClient:
     try:
         return httpx2.AsyncClient(timeout=_SILENCE, follow_redirects=True)
-    except (httpx2.InvalidURL, ValueError, ImportError):  # the message may quote the password of the proxy
+    except (httpx2.InvalidURL, ValueError, ImportError):  # hide the exception, which may quote the proxy's password
         raise UnreachableError("a proxy variable is not a valid http:// or https:// URL") from None
 
 

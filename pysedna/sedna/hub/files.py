@@ -5,8 +5,8 @@ worker loads only one of these variants, and the unused variants can be ten time
 
 - If the URL has patterns, the Model needs exactly the files that match them.
 - Otherwise the Model needs the weights in its format, and all files that are not weights, such as the tokenizer. If the
-  weights exist in several precisions, we take the file whose name does not mention a precision. If every name mentions
-  a precision, we cannot choose, and the download fails.
+  weights exist in several precisions, we take the file whose name does not mention a precision. If all the names
+  mention a precision, we cannot choose, and the download fails.
 """
 
 from __future__ import annotations
@@ -24,8 +24,8 @@ from msgspec import Meta
 
 from pysedna.sedna.hub.outcome import COMMIT, DownloadError, Failure
 
-# Patterns for the paths of weight files in each format. The first match counts. The patterns for `.bin` are narrow,
-# because many `.bin` files hold other data, such as the voices of a speech model.
+# Patterns for the paths of weight files in each format. A file has the format of the first pattern that matches. The
+# patterns for `.bin` are narrow, because many `.bin` files hold other data, such as the voices of a speech model.
 _FORMATS = {
     "coreml": r"\.mlmodel$|\.ml(package|modelc)/.*",
     "openvino": r"openvino_[^/]*\.(bin|xml)$",
@@ -75,8 +75,9 @@ class File(msgspec.Struct, frozen=True):
 class Listing(msgspec.Struct, frozen=True):
     """The files that a Model needs.
 
-    :param source: a hash of the hub, the repository, and the patterns or the format.
-    :param revision: the revision in the URL. It pointed to `commit` when the hub was asked.
+    :param source: a hash of everything except the revision that determines the files: the hub's address, the
+        repository, and either the URL's file patterns or the Model's format.
+    :param revision: the branch, tag or commit in the URL, which pointed to `commit` when the hub was asked.
     """
 
     source: str
@@ -107,7 +108,10 @@ def select(files: Sequence[File], patterns: Sequence[str], format: str) -> list[
 
 
 def _in_format(files: Sequence[File], format: str) -> list[File]:
-    """Return the weights in `format`, and all files that are not weights. An unknown format is taken as a suffix."""
+    """Return the weights in `format`, and all files that are not weights.
+
+    If `format` is not a known format, it is treated as the file name extension of the weights.
+    """
     formats = {file: _format_of(file) for file in files}
     if format in _FORMATS:
         weights = [file for file in files if formats[file] == format]
@@ -116,8 +120,8 @@ def _in_format(files: Sequence[File], format: str) -> list[File]:
     if not weights:
         raise DownloadError(Failure.NO_FILES, f"no weights have the format {format}; the commit has {_names(files)}")
     if format == "safetensors":
-        # A component of a model (a folder with its own config.json) may have only PyTorch weights. Loaders then fall
-        # back to its pytorch_model.bin, so include that file.
+        # A component of a model (a folder with its own config.json) might have only PyTorch weights. The libraries that
+        # load the model then fall back to the component's pytorch_model.bin, so include that file.
         folders = {dirname(file.path) for file in files if basename(file.path) == "config.json"}
         folders -= {dirname(file.path) for file in weights}
         weights += [
@@ -139,7 +143,8 @@ def _matches(file: File, pattern: str) -> bool:
 
 def _in_one_precision(weights: Sequence[File]) -> set[File]:
     """Return the weights with only one precision for each part of the model."""
-    # The outer key is the name without the precision, and the inner key is the name with the precision.
+    # Group the files by the part of the model (the file name without the precision), and within each part by variant
+    # (the file name with the precision).
     parts: dict[str, dict[str, list[File]]] = {}
     for file in weights:
         name = _SHARD.sub("", _SUFFIX.sub("", file.path))

@@ -34,7 +34,7 @@ def main(arguments: Sequence[str]) -> int:
     given = parser.parse_args(arguments)
     if (url := parse(given.url)) is None:
         parser.error(f"expected {URL_SYNTAX}, got {redact_url(given.url)!r}")
-    # These variables are copied from the worker's container, so the paths in them may not exist in this container.
+    # These variables are copied from the worker's container, so the paths in them might not exist in this container.
     for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"):
         if not Path(os.environ.get(name, "")).exists():
             del os.environ[name]
@@ -59,7 +59,8 @@ def download(url: ModelUrl, format: str, cache: Cache, directory: Path) -> Repor
     endpoint = os.environ.get("HF_ENDPOINT") or _PUBLIC_HUB
     repository = Repository(endpoint, url.repository, _token(), _log)
     source = digest(repr((endpoint, url.repository, url.patterns or format.lower())))
-    # A kubelet runs init containers again after a reboot. The pod must then keep its commit, whatever the hub says.
+    # A kubelet runs a pod's init containers again after the node has rebooted. The pod must then keep the commit that
+    # it has already downloaded, even if the branch on the hub has moved.
     own = read_listing(_record_of(directory))
     if own is not None and own.answers(source, url.revision) and all(_is_intact(directory, file) for file in own.files):
         return Report(own.commit)
@@ -74,7 +75,7 @@ def download(url: ModelUrl, format: str, cache: Cache, directory: Path) -> Repor
 
 
 def _use_earlier_download(source: str, revision: str, cache: Cache, directory: Path) -> Report:
-    """Install the newest complete download of a revision that the cache has."""
+    """Fill `directory` from the newest complete download of `revision` in the cache, without asking the hub."""
 
     def fail(file: File, target: BinaryIO) -> None:
         raise DownloadError(Failure.INCOMPLETE, f"{file.path} is damaged")
@@ -110,8 +111,8 @@ def _lacking_bytes(listing: Listing, cache: Cache, copy: Path | None) -> int:
     """Return how many more bytes of free disk space the download needs.
 
     A model that fills the disk would make the kubelet evict pods, perhaps including the worker that is still serving.
-    So we keep the kubelet's default eviction threshold free. If the free space is already below that threshold, the
-    kubelet must have other settings, and we may use all the free space.
+    So the download must leave 10% of the disk free, which is the kubelet's default eviction threshold. If less than
+    that is free already, the kubelet evidently has a different threshold, and the download may use all the free space.
 
     :param copy: the directory into which the files are copied for the pod, or None if they are hard-linked.
     """
@@ -148,7 +149,10 @@ def _can_link(file: Path, directory: Path) -> bool:
 
 
 def _record_of(directory: Path) -> Path:
-    """Return the path of the file that lists the directory's contents. It exists only if the directory is complete."""
+    """Return the path of the file that lists the contents of `directory`.
+
+    That file exists only if the download into `directory` is complete.
+    """
     return directory.with_name(f"{directory.name}.json")
 
 
@@ -165,5 +169,5 @@ def _token() -> str:
 
 
 def _log(line: str) -> None:
-    """Print a line without the token, which a server may have quoted."""
+    """Print a log line with the token redacted, because the line may contain a server's answer that quotes it."""
     print(line.replace(_token(), "[redacted]") if _token() else line, flush=True)

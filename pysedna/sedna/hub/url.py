@@ -34,13 +34,16 @@ class ModelUrl:
 
     @property
     def path(self) -> str:
-        """The single file or folder that the URL selects. Empty if the URL has no pattern, several, or a wildcard."""
+        """The single file or folder that the URL selects.
+
+        The path is empty if the URL has no pattern, more than one pattern, or a pattern with a wildcard.
+        """
         is_single = len(self.patterns) == 1 and "*" not in self.patterns[0]
         return self.patterns[0].rstrip("/") if is_single else ""
 
     @property
     def is_commit(self) -> bool:
-        """Whether the revision is a commit, which cannot move as a branch or a tag can."""
+        """Whether the revision is a commit hash. Unlike a branch or a tag, a commit always has the same files."""
         return re.fullmatch(COMMIT, self.revision) is not None
 
     def __str__(self) -> str:

@@ -1,7 +1,7 @@
 """The Sedna controllers. Each kind of job has one module that lists its workers. All other code is shared.
 
-The subpackage `children` builds pods, Deployments and Services from the workers. The subpackage `reconcile` decides
-which children should exist now, passes them to `apply_children`, and reports the status.
+The subpackage `children` builds a job's children (pods, Deployments and Services) from the list of its workers. The
+subpackage `reconcile` decides which children should exist now, passes them to `apply_children`, and reports the status.
 
 To add a kind to a manager, call `setup(manager, options=, sink=)` in the module of that kind. These `setup` functions
 are registered as entry points in the group `pysedna.controllers`. This package exports what you need to define a new

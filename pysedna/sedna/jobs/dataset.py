@@ -1,4 +1,4 @@
-"""Dataset: the location of data.
+"""The controller of Datasets. A Dataset holds the location of data that jobs use.
 
 The message layer (`pysedna.sedna.edge`) sends each Dataset to its node, whose local controller counts the samples.
 """
@@ -21,7 +21,9 @@ from pysedna.sedna.jobs.reconcile.conditions import READY, find
 from pysedna.sedna.jobs.reconcile.job_kind import JobOptions
 from pysedna.sedna.jobs.reconcile.references import USABLE, Readiness, add_reference_controller
 
-COUNT_SECONDS = 30.0  # a local controller reads the file at once, and then every 60 s
+# How long to wait for a node to report the number of samples. A local controller reads the Dataset's file as soon as it
+# receives the Dataset, and then every 60 s.
+COUNT_SECONDS = 30.0
 NO_SAMPLES = "NoSamples"
 _UNCOUNTED = {"numberOfSamples": None, "location": None}
 
@@ -60,8 +62,8 @@ def _readiness(dataset: Object, stored: Mapping[str, Any], waited: float) -> Rea
     location, samples = spec_hash([node, url]), stored.get("numberOfSamples")
     fields: dict[str, Any] = {"location": location}
     has_moved = stored.get("location", location) != location
-    # After the node or the URL has changed, discard the old count. A stored count that differs from the count in the
-    # cached Dataset has only just been reported, so it is kept.
+    # If the Dataset's node or URL has changed, the stored count belongs to the old location and must be discarded. But
+    # if the stored count differs from the count in the cached Dataset, a node has only just reported it, so it is kept.
     if has_moved and samples == (dataset.get("status") or {}).get("numberOfSamples"):
         samples = fields["numberOfSamples"] = None
     if samples:

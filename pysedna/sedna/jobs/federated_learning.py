@@ -22,7 +22,7 @@ TRAIN = "train"
 AGGREGATION_PORT = 7363
 COMPLETION_POLICY = "sedna.io/completion-policy"
 MUST_SUCCEED = {"AllWorkers": (AGGREGATION, TRAIN), "TrainingWorkers": (TRAIN,), "AggregationWorker": (AGGREGATION,)}
-"""The types of workers that must succeed under each completion policy.
+"""For each value of the annotation `COMPLETION_POLICY`, the types of workers that must succeed to complete the job.
 
 Workers of the remaining types are stopped when the job is complete.
 """

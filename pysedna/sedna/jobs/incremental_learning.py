@@ -1,4 +1,4 @@
-"""IncrementalLearningJob: trains a model again when there are new samples, and deploys it if it is better.
+"""IncrementalLearningJob: retrains a model when there are new samples, and deploys the new model if it is better.
 
 The inference worker always runs. The local controller on the node of the Dataset decides when training, evaluation and
 deployment start.

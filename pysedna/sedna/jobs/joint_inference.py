@@ -1,6 +1,7 @@
-"""JointInferenceService: a small model at the edge that asks a big model in the cloud about its hard examples.
+"""JointInferenceService: a small model at the edge, and a big model in the cloud that answers the hard examples.
 
-Each worker is a Deployment. The edge worker reaches the cloud worker through its Service.
+A hard example is an input that the small model cannot answer with confidence. Each worker is a Deployment. The edge
+worker reaches the cloud worker through the cloud worker's Service.
 
 This module only lists the workers. The `reconcile` function that all kinds share, in `reconcile/controller.py`, builds
 their Deployments, passes the Deployments to `apply_children` and writes the status.
@@ -53,7 +54,7 @@ def workers(job: Job[JointInferenceServiceSpec], options: JobOptions) -> list[Wo
             },
             inputs=[Input("MODEL_URL", model=edge.model.name, download=True)],
             at_edge=True,  # send the job to the local controller on this worker's node
-            # The worker is replaced when these settings change, just as when its template or its inputs change.
+            # The worker is replaced when a value in `shape` changes, just as when its template or its inputs change.
             shape={"hardExampleMining": {"name": mining.name, "parameters": parameters}},
             autoscaling=edge.hpa,
         ),

@@ -1,7 +1,7 @@
 """LifelongLearningJob: learns new tasks without forgetting earlier tasks.
 
-The inference worker starts after the first round. The job keeps what it has learned in an index file in its output
-directory.
+The inference worker starts after the first round of training, evaluation and deployment. The job keeps what it has
+learned in an index file in its output directory.
 """
 
 from __future__ import annotations
@@ -69,8 +69,9 @@ def workers(job: Job[LifelongLearningJobSpec], options: JobOptions) -> list[Work
     ]
     deployed = deployment_of(job)
     if deployed is not None:
-        # The index file refers to other files in the output directory in which it was deployed. So the worker keeps
-        # using that directory and its Secret until the next deployment, even if the spec changes.
+        # The deployed index file refers to other files in the output directory that the job had when the index was
+        # deployed. So the inference worker keeps using that directory and its Secret until the next model is deployed,
+        # even if the spec changes.
         store = deployed_store(job)
         directory, secret = store.output_dir.rstrip("/"), store.credential_name
         inputs = [
@@ -83,7 +84,7 @@ def workers(job: Job[LifelongLearningJobSpec], options: JobOptions) -> list[Work
 
 
 def _output(job: Job[LifelongLearningJobSpec], given: StageInputs) -> Input:
-    """Return the input for the output directory of the round, or of the job if the round has no directory yet."""
+    """Return the Input for the round's output directory. Until the round has a directory, use the job's `outputDir`."""
     url = given.output or job.spec.output_dir.rstrip("/") + "/"
     return Input("OUTPUT_URL", url=url, secret=job.spec.credential_name)
 

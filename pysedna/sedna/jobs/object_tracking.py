@@ -1,6 +1,7 @@
 """ObjectTrackingService: follows objects from camera to camera.
 
-There is one tracking worker per camera. They ask the re-identification workers whether two objects are the same.
+There is one tracking worker per camera. The tracking workers ask the re-identification workers whether two objects are
+the same.
 """
 
 from __future__ import annotations

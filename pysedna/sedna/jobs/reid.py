@@ -1,6 +1,6 @@
 """ReidJob: finds the same object again in the features that other services have extracted.
 
-Each pod is a worker. `completions`, `parallelism` and the other limits work as in a Kubernetes Job.
+Each worker runs as one pod. `completions`, `parallelism` and the other limits work as in a Kubernetes Job.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """VideoAnalyticsJob: detects objects in a video with a model.
 
-Each pod is a worker. `completions`, `parallelism` and the other limits work as in a Kubernetes Job.
+Each worker runs as one pod. `completions`, `parallelism` and the other limits work as in a Kubernetes Job.
 """
 
 from __future__ import annotations

@@ -46,7 +46,9 @@ _WORKER_PROBLEMS = {
 
 
 def causes(job: Job, nodes: Mapping[str, Node], now: float) -> list[Finding]:
-    """Return the findings for a job. A cause that affects several jobs has the same finding id for each job.
+    """Return a `Finding` for each problem of a job.
+
+    If one cause affects several jobs, the findings for these jobs have the same id, so that they can be merged.
 
     :param nodes: the cluster's nodes by name, or an empty mapping if the nodes are unknown.
     """
@@ -58,7 +60,8 @@ def causes(job: Job, nodes: Mapping[str, Node], now: float) -> list[Finding]:
         finding for condition in job.conditions if condition.type in _PROBLEMS for finding in _condition(job, condition)
     ]
     found += [finding for worker in job.workers for finding in _worker(job, worker, nodes, now)]
-    if not found:  # only a fallback, because a service's Failed condition usually repeats the problems of its pods
+    # A service's Failed condition usually repeats the problems of its pods, so use it only if nothing else was found.
+    if not found:
         found = [
             finding
             for condition in job.conditions
@@ -76,7 +79,10 @@ def _pause(job: Job) -> Finding:
 
 
 def _failures(job: Job) -> Iterator[Finding]:
-    """Yield a finding if the current round has failed repeatedly. Such a job looks healthy during each attempt."""
+    """Yield a finding if the current round of a learning job has failed repeatedly.
+
+    Without this finding, the job would look healthy during each new attempt.
+    """
     if job.round is not None and job.round.failures > 1 and (last := job.round.failure) is not None:
         title = f"The current round of {job.name} has failed {job.round.failures} times"
         yield job_finding(job, title, last.message, f"The manager keeps trying. {SEE_EVENTS}", since=last.since)

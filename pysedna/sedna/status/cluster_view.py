@@ -35,11 +35,12 @@ from pysedna.sedna.status.observe import (
 from pysedna.sedna.status.snapshot import Leader, Node, Server, Snapshot, Unreadable
 
 LEASE = ObjectKey("pysedna-system", "pysedna-manager")
-TAKEOVER = 5.0  # seconds that a standby may need to acquire a lease that has expired
-LONGEST = 60.0  # maximum seconds for which the lease is observed
+TAKEOVER = 5.0  # seconds that a standby manager might need to acquire an expired Lease
+LONGEST = 60.0  # maximum seconds to wait for the Lease to be renewed
 POLL = 0.5  # seconds between two reads of the lease
 MOST = 500  # maximum number of events to list per namespace
-BRIEFLY = 5.0  # request timeout in seconds; it is short because the status page and a manager's shutdown must wait
+# The request timeout in seconds. It is short because a pending request delays the status page and a manager's shutdown.
+BRIEFLY = 5.0
 
 
 def read_cluster(
@@ -54,8 +55,8 @@ def read_cluster(
     Blocks until the Lease is renewed or expires.
 
     Raises the errors of the Kubernetes client if pods or the jobs of Sedna's built-in kinds cannot be read. If the user
-    may not list a plug-in's kind, that kind is reported in `Snapshot.unchecked`. Anything else that cannot be read is
-    left out of the snapshot.
+    is not allowed to list a job kind that a plug-in adds, that kind is reported in `Snapshot.unchecked`. Anything else
+    that cannot be read is left out of the snapshot.
 
     :param job_kinds: the kinds that the cluster is expected to serve. Other job kinds in the category `sedna` are read
         too, because the manager may have plug-ins that are not installed on this machine.
@@ -113,8 +114,8 @@ def _other_job_kinds(client: Client, known: Sequence[GroupVersionKind]) -> list[
 def server_time(client: Client) -> float:
     """Return the Unix time of the API server, or the local time if the server's time is unavailable.
 
-    The time is taken from the creationTimestamp of a SelfSubjectReview (Kubernetes 1.28). Every user may create such a
-    review, and the server does not store it.
+    The time is taken from the creationTimestamp of a SelfSubjectReview (available since Kubernetes 1.28). Every user is
+    allowed to create such a review, and the server does not store it.
     """
     review = b'{"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}'
     path = "/apis/authentication.k8s.io/v1/selfsubjectreviews"
@@ -170,8 +171,8 @@ def _leader(client: Client, key: ObjectKey) -> Leader | None:
 
     An unreadable Lease does not mean that there is no leader, because the managers may use a different Lease.
 
-    The timestamps in a Lease come from the leader's clock, which may differ from the local clock. So, like a candidate
-    in a leader election, this function only observes whether the Lease changes.
+    The timestamps in a Lease come from the leader's clock, which may differ from the local clock. So this function does
+    not compare them with the local time. Like a candidate in a leader election, it waits for the Lease to change.
     """
     leases = client.resource("coordination.k8s.io/v1", "Lease")
     try:

@@ -1,8 +1,8 @@
 """`diagnose`: finds the problems in a snapshot. Does no I/O.
 
-There is one finding per cause, regardless of how many jobs the cause affects. The module `causes` explains the problems
-of a single job. This module merges the findings of all jobs. It also adds the problems of the API server, the managers
-and the nodes, and the findings of the module `overdue`.
+Each problem is described by a `Finding`. There is one finding per cause, regardless of how many jobs the cause affects.
+The module `causes` explains the problems of a single job, and `diagnose` merges the findings of all jobs. `diagnose`
+also adds the problems of the API server, the managers and the nodes, and the findings of the module `overdue`.
 """
 
 from __future__ import annotations
@@ -18,8 +18,10 @@ from pysedna.sedna.status.causes import causes, lost_node
 from pysedna.sedna.status.overdue import overdue
 from pysedna.sedna.status.snapshot import ENDED, ControllerLoad, Finding, Link, Server, Snapshot
 
-LEADERLESS = 30.0  # seconds without a leader before that is reported; a normal change of leaders is faster
-GRACE = 60.0  # seconds before a node that is not ready or disconnected is reported, unless a job needs the node
+LEADERLESS = 30.0  # seconds after which a missing leader is reported; a normal change of leaders takes less time
+# Seconds after which a node that is not ready or is disconnected is reported. The delay does not apply if a job's pods
+# or status already show the problem.
+GRACE = 60.0
 BEHIND = 30.0  # seconds that a job may wait in the work queue before the controller is reported as slow
 
 
@@ -82,7 +84,7 @@ def _managers(snapshot: Snapshot, now: float) -> Iterator[Finding]:
 
 
 def _unreadable(api: Server) -> Iterator[Finding]:
-    """Yield findings for kinds that the API server does not serve, and for kinds that the manager may not read."""
+    """Yield findings for kinds that the API server does not serve, or that the manager is not allowed to read."""
     missing, forbidden = (
         [resource for resource in api.unreadable if resource.missing is gone] for gone in (True, False)
     )
@@ -106,7 +108,10 @@ def _unreadable(api: Server) -> Iterator[Finding]:
 
 
 def _unchecked(snapshot: Snapshot) -> Iterator[Finding]:
-    """Yield a finding for each job kind that the user may not list. Otherwise those jobs would appear to be healthy."""
+    """Yield a finding for each job kind that the user is not allowed to list.
+
+    Without such a finding, the user would conclude that the jobs of that kind are healthy.
+    """
     for kind in snapshot.unchecked:
         title = f"Jobs of the kind {kind.name} were not checked"
         advice = "Ask for the permission to list them, or use --namespace to check a namespace in which you have it."
@@ -124,7 +129,7 @@ def _behind(controller: ControllerLoad, now: float) -> Finding:
 def _datasets(snapshot: Snapshot) -> Iterator[Finding]:
     """Yield findings for Datasets that have no samples or cannot be sent to their node.
 
-    Other problems with a Dataset are reported through the jobs that cannot start because of them.
+    Any other problem with a Dataset keeps its jobs from starting, and is reported in the findings of those jobs.
     """
     unfinished = {job.id for job in snapshot.jobs if job.state not in ENDED}
     for dataset in snapshot.datasets:

@@ -38,7 +38,7 @@ from pysedna.sedna.status.web import StatusPage
 
 _log = logging.getLogger(__name__)
 IDLE = 60.0
-BRIEF = 3.0  # seconds for which a failing watch is ignored; short failures are normal when the API server ends a watch
+BRIEF = 3.0  # seconds for which a watch failure is ignored; short failures are normal when the API server ends a watch
 WARNINGS_INTERVAL = 30.0  # seconds between two requests for the warnings about pods
 EDITS = 10  # maximum number of jobs that are fetched per snapshot to find out when they were edited
 _DOWN = ("refused", "connection", "tls", "unavailable")  # informer failures which mean that the API server is down
@@ -51,16 +51,16 @@ FIRST = 1.0  # maximum seconds to wait for the Node informer to sync after it is
 class ManagerView:
     """Builds snapshots from the state of a running manager. Thread-safe.
 
-    As a runnable of the manager, the view only takes periodic samples, which needs no API requests. Requests are made
-    only on behalf of `snapshot`:
+    As a runnable of the manager, the view only samples the manager's own state periodically, which needs no API
+    requests. All requests are caused by calls to `snapshot`:
 
-    - Nodes are watched until `snapshot` has not been called for `IDLE` seconds.
+    - Nodes are watched. The watch stops when `snapshot` has not been called for `IDLE` seconds.
     - Warning events about pods are listed if some pods do not start.
     - A job is fetched if its status lags behind its spec.
 
     :param namespaces: the namespaces that the manager caches. An empty sequence means all namespaces.
-    :param links: returns the status of the edge nodes, and is called only while the manager leads. Pass None if the
-        manager does not serve edge nodes.
+    :param links: a function that returns the connection status of each edge node. It is called only while the manager
+        is the leader. Pass None if the manager does not serve edge nodes.
     """
 
     name = "status"
@@ -79,7 +79,7 @@ class ManagerView:
         self._called = 0.0
 
     def run(self, stop: threading.Event) -> None:
-        """Take samples until `stop` is set."""
+        """Sample the manager's state periodically until `stop` is set."""
         self._is_running = True
         while not stop.wait(INTERVAL):
             try:
@@ -128,7 +128,7 @@ class ManagerView:
                 self._rows = JobRows()
 
     def _managers(self, now: float) -> tuple[Server, Leader, dict[str, Link]]:
-        """Return the state of the API server, the leader and the edge connections, each with its last change time."""
+        """Return the state of the API server, the leader and the edge connections, and when each last changed."""
         api = server_of([informer.status() for informer in self._manager.informers.informers()], self._samples, now)
         name, since = self._manager.leader()
         noticed = self._samples.since("leader", name, now)
@@ -145,8 +145,8 @@ class ManagerView:
     def _with_edits(self, jobs: Sequence[Job], pairs: Pairs, *, may_ask: bool) -> tuple[Job, ...]:
         """Return the jobs with `edited` set on each job whose status lags behind its spec.
 
-        The time of an edit is in managedFields, which the informer caches strip. So these jobs are fetched from the API
-        server.
+        The time of an edit is in managedFields, which the informer caches strip. So each job with a lagging status is
+        fetched from the API server.
         """
         edited = {(job.uid, job.generation): job for job, _ in pairs if has_new_spec(job)}
         self._edits = {version: at for version, at in self._edits.items() if version in edited}

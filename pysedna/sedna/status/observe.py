@@ -1,7 +1,7 @@
 """Turns API objects into the parts of a `Snapshot`. Does no I/O.
 
-The status page requires no login, so a snapshot contains no pod templates. Credentials in URLs are removed from
-messages, and messages are truncated to `LIMIT` characters.
+The status page requires no login, so a snapshot must not reveal secrets. It contains no pod templates, and credentials
+in URLs are removed from messages. Messages are also truncated to `LIMIT` characters.
 """
 
 from __future__ import annotations
@@ -76,7 +76,10 @@ def clean(message: object) -> str:
 
 
 def is_stuck(jobs: Iterable[Job], now: float) -> bool:
-    """Return whether any pod has been starting for `STUCK` seconds with no known reason. Its events may explain why."""
+    """Return whether any pod has been starting for `STUCK` seconds with no known reason.
+
+    If so, the caller should read the pods' events, which might show the reason.
+    """
     return any(
         worker.state == "starting" and not worker.reason and now - unix_time(worker.since, now) > STUCK
         for job in jobs
@@ -122,7 +125,10 @@ def job_of(obj: Object, pods: Iterable[Object], warnings: Warnings, now: float) 
 
 
 def _dataset_names(spec: Mapping[str, Any]) -> tuple[str, ...]:
-    """Return the names of the Datasets that a spec refers to. In a custom job kind, the fields may have any type."""
+    """Return the names of the Datasets that a spec refers to.
+
+    The type of each field is checked, because a custom job kind might use the same field names with other types.
+    """
     workers = spec.get("trainingWorkers")
     parts = (spec, *(workers if isinstance(workers, Sequence) else ()))
     references = (part.get("dataset") for part in parts if isinstance(part, Mapping))
@@ -132,7 +138,8 @@ def _dataset_names(spec: Mapping[str, Any]) -> tuple[str, ...]:
 def has_new_spec(job: Object) -> bool:
     """Return whether the status of a job describes an earlier generation of its spec.
 
-    With upstream Sedna's CRDs, the API server prunes `status.observedGeneration`, so the result is always False.
+    If upstream Sedna's CRDs are installed, the API server prunes `status.observedGeneration`, and the result is always
+    False.
     """
     return bool(0 < ((job.get("status") or {}).get("observedGeneration") or 0) < job.generation)
 
@@ -194,7 +201,10 @@ def node_of(obj: Object, link: Link | None = None) -> Node:
 
 
 def small_node(obj: Object) -> Object:
-    """Return a Node with only the fields that `node_of` reads. Images and addresses make up most of a full Node."""
+    """Return a Node with only the fields that `node_of` reads.
+
+    This saves memory, because a full Node consists mostly of lists of images and addresses.
+    """
     names = ("name", "uid", "resourceVersion", "creationTimestamp")
     metadata: dict[str, Any] = {name: obj.metadata.get(name) for name in names}
     metadata["labels"] = {EDGE: obj.labels[EDGE]} if EDGE in obj.labels else {}
@@ -222,7 +232,10 @@ def _condition(condition: Mapping[str, Any]) -> Condition:
 
 
 def _state(status: Mapping[str, Any], conditions: Sequence[Condition], created: str) -> tuple[State, str]:
-    """Return the state of a job and the time at which it began. A service never ends, so it has no `status.phase`."""
+    """Return the state of a job and the time at which that state began.
+
+    Whether a job has ended is read from `status.phase`. A service never ends, and does not have that field.
+    """
     ended = ENDS.get(str(status.get("phase")))
     if ended is not None:
         kinds = ("Failed",) if ended == "failed" else ("Complete", "Completed")
@@ -270,8 +283,9 @@ def _training(obj: Object, conditions: Sequence[Mapping[str, Any]], base: Mappin
 def _stage(last: Mapping[str, Any], workers: Sequence[Worker]) -> tuple[State, Condition]:
     """Return the state and the current condition of an incremental or lifelong learning job.
 
-    Only the last condition describes the current state. Its reason says what the job is waiting for. If that reason is
-    neither a normal wait nor already shown by a worker, the condition is returned as Pending, which marks a problem.
+    Only the last condition describes the current state, and its reason says what the job is waiting for. Some reasons
+    are part of normal operation, and others are already shown by one of the workers. For any other reason, the
+    condition is returned with the type Pending, so that it is reported as a problem.
     """
     condition = _condition(last)
     known = {"", "WorkersStarting", "WaitingForResult", *WAITS, *(worker.reason for worker in workers)}
@@ -365,7 +379,7 @@ def _running_init_container(pod: Object) -> Mapping[str, Any]:
 
 
 def _bad_container(pod: Object, now: float) -> Mapping[str, Any]:
-    """Return the status of the first container that cannot start, or that has crashed and was restarted recently.
+    """Return the status of the first container that either cannot start or was recently restarted after a crash.
 
     A container in a crash loop runs briefly between two crashes, and must not count as healthy during that time.
     """
@@ -403,7 +417,8 @@ def _cluster_time(pod: Object, node_time: float) -> float:
     """Convert a Unix time from the clock of a pod's node to that of the API server.
 
     The offset between the clocks is estimated by assuming that the kubelet accepted the pod (`status.startTime`) at the
-    moment the pod was created. If the pod first had to wait for a node, the result is too early by that waiting time.
+    moment the pod was created. If the pod was not scheduled immediately, the result is too early by the time that the
+    pod waited for a node.
     """
     accepted = unix_time((pod.get("status") or {}).get("startTime"), None)
     return node_time if accepted is None else unix_time(pod.creation_timestamp, accepted) + node_time - accepted
@@ -421,7 +436,7 @@ class JobRows:
         self._rows: dict[str, tuple[tuple[str, ...], Job]] = {}
 
     def update(self, pairs: Pairs, warnings: Warnings, now: float) -> tuple[Job, ...]:
-        """Return the jobs sorted by kind, namespace and name. Rows that are still valid are reused."""
+        """Return the jobs sorted by kind, namespace and name. Cached `Job` values that are still valid are reused."""
         rows = {}
         for job, pods in pairs:
             versions = (job.resource_version, *(f"{pod.uid} {pod.resource_version}" for pod in pods))
@@ -433,5 +448,9 @@ class JobRows:
 
 
 def _is_settled(job: Job) -> bool:
-    """Return whether a `Job` value can be reused, because it depends neither on the current time nor on warnings."""
+    """Return whether a cached `Job` value stays valid for as long as the job and its pods do not change.
+
+    That is not the case if a worker is starting or in trouble, because the worker's details then also depend on the
+    current time and on Warning events.
+    """
     return all(worker.state not in ("starting", "trouble") for worker in job.workers)

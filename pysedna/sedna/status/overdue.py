@@ -1,8 +1,9 @@
 """Finds jobs and pods that have stayed in one state for too long, whatever the cause. Does no I/O.
 
 Each state of a job or pod has a time limit for reaching the next state, represented by a `Wait`. Only two states have
-no limit: a worker that is running, and a job that is waiting for its trigger to be met. So a problem that the module
-`causes` does not recognize is still reported, with the known facts and advice on where to look.
+no limit: a worker that is running, and a job that is waiting for its training trigger to be met. Because of these
+limits, a stuck job is reported even if the module `causes` does not recognize the problem. The report then contains the
+known facts and advice on where to look.
 """
 
 from __future__ import annotations
@@ -23,12 +24,13 @@ from pysedna.sedna.status.snapshot import ENDED, Dataset, Finding, Job, Node, Ro
 # The time limits, in seconds.
 STOP = 30.0  # for a pod to disappear after its grace period
 UNSEEN = 60.0  # for the manager to reconcile a new job or an edited spec
-STEP = 120.0  # for a pod to start, and for any step of a round
+STEP = 120.0  # for a pod to start, and for a learning job to move from one state to the next
 SLOW = 600.0  # for downloads, and for all workers of a job to start or to end
 
 COUNT_INTERVAL = 60.0  # seconds between two sample counts by a local controller
-# A local controller may count fewer training samples than the manager because of rounding. If losing up to this
-# fraction of the samples could leave the trigger unmet, the training gets the time limit SLOW instead of STEP.
+# A local controller might count fewer training samples than the manager, because it rounds down. ROUNDING is the
+# largest fraction of the samples that is assumed to be lost in this way. If the loss could leave the training trigger
+# unmet, the training gets the longer time limit SLOW to start, instead of STEP.
 ROUNDING = 0.2
 LISTED = 3  # maximum number of workers listed in one finding
 
@@ -40,7 +42,8 @@ _STAGES = {stages.TRAIN: "training", stages.EVAL: "evaluation", stages.DEPLOY: "
 class Wait:
     """A step that should happen within `limit` seconds of `finding.since`, and the finding to report if it does not.
 
-    If `is_symptom` is true, the finding is omitted when the job has another finding, which is taken to be the cause.
+    If `is_symptom` is true and the job already has another finding, that other finding is assumed to be the cause of
+    the delay, and `finding` is not reported.
     """
 
     finding: Finding
@@ -69,7 +72,7 @@ def _waits(snapshot: Snapshot) -> Iterator[Wait]:
     yield from (_for_pod_to_stop(pod, nodes, ids) for pod in snapshot.stopping)
     deadlines = {pod.job: pod.deadline for pod in sorted(snapshot.stopping, key=lambda pod: pod.deadline)}
     for job in snapshot.jobs:
-        stopped = deadlines.get(job.id, "")  # the next step may have to wait for an old pod
+        stopped = deadlines.get(job.id, "")  # the job's next step might have to wait until an old pod has stopped
         if job.deleted:
             yield _for_deletion(job, max(job.deleted, stopped))
         elif job.state not in ENDED and not job.paused:
@@ -83,7 +86,10 @@ def _waits(snapshot: Snapshot) -> Iterator[Wait]:
 
 
 def _for_pod_to_stop(pod: StoppingPod, nodes: Mapping[str, Node], jobs: Container[str]) -> Wait:
-    """Return the `Wait` for a terminating pod. Pods on the same node share one finding, unless they have finalizers."""
+    """Return the time limit (`Wait`) for a terminating pod to disappear.
+
+    A pod with finalizers gets its own finding. All other pods on the same node share one finding.
+    """
     command: Sequence[str] = ("kubectl", "describe", "pod", pod.name, "-n", pod.namespace)
     title, message = f"Pod {pod.name} in {pod.namespace} is not removed", f"Finalizers: {', '.join(pod.finalizers)}."
     advice = "Check the controllers that these finalizers belong to."
@@ -117,9 +123,10 @@ def _for_manager(job: Job) -> Iterator[Wait]:
 
 
 def _for_pods_to_start(job: Job, nodes: Mapping[str, Node]) -> Iterator[Wait]:
-    """Yield a `Wait` for each starting pod that has no warning and whose node is not known to be missing or not ready.
+    """Yield the time limit (`Wait`) for each starting pod to start.
 
-    The module `causes` reports the other starting pods.
+    A pod is skipped if it has a warning, or if its node is known to be missing or not ready. The module `causes`
+    reports those pods.
     """
     for worker in job.workers:
         node = nodes.get(worker.node)
@@ -138,7 +145,7 @@ def _for_pods_to_start(job: Job, nodes: Mapping[str, Node]) -> Iterator[Wait]:
 
 
 def _for_workers(job: Job, stopped: str) -> Iterator[Wait]:
-    """Yield the `Wait` for a job without rounds.
+    """Yield the time limit (`Wait`) for a job or service that is not an incremental or lifelong learning job.
 
     First, all workers must start in time. Later, once all workers of one type have ended, the job must end in time.
     """
@@ -162,7 +169,7 @@ def _for_workers(job: Job, stopped: str) -> Iterator[Wait]:
 
 
 def _for_stage(job: Job, round: Round, dataset: Dataset | None, stopped: str) -> Iterator[Wait]:
-    """Yield the `Wait` for an incremental or lifelong learning job to reach its next state."""
+    """Yield the time limit (`Wait`) for an incremental or lifelong learning job to reach its next state."""
     if (round.stage, round.type) == (stages.TRAIN, stages.WAITING):
         is_explained = job.state == "starting" or (dataset is not None and dataset.node in job.disconnected)
         if dataset is not None and round.training is not None and not is_explained:
@@ -191,7 +198,10 @@ def _for_stage(job: Job, round: Round, dataset: Dataset | None, stopped: str) ->
 
 
 def _for_training(job: Job, training: Training, dataset: Dataset) -> Iterator[Wait]:
-    """Yield the `Wait` for a training, which is due when the samples meet its trigger and its timer allows a start."""
+    """Yield the time limit (`Wait`) for a training to start.
+
+    A training is due when the new samples meet the trigger's condition and the trigger's timer allows a start.
+    """
     since, name = max(job.since, dataset.counted), f"Dataset {dataset.name}"
 
     def wait(message: str, advice: str, since: str, limit: float) -> Wait:
@@ -237,8 +247,8 @@ def _for_training(job: Job, training: Training, dataset: Dataset) -> Iterator[Wa
 def _rounding_loss(training: Training, dataset: Dataset) -> int:
     """Return the maximum number of training samples that a local controller may have lost to rounding.
 
-    The local controller rounds down the training share of each batch of new samples, so each additional batch can lose
-    up to one sample.
+    For each batch of new samples, the local controller computes how many are used for training, and rounds that number
+    down. So each additional batch can lose up to one sample.
     """
     seconds = unix_time(dataset.counted, 0.0) - unix_time(training.previous, 0.0)
     return max(0, math.ceil(seconds / COUNT_INTERVAL))

@@ -21,7 +21,7 @@ class _Rule:
     """A pattern for an error message, and the templates for the resulting finding.
 
     The templates may refer to the named groups of `pattern` and to `{namespace}`. Matches with the same title are
-    normally merged into one finding. If `apart` is true, they are merged only if their messages are equal too.
+    normally merged into one finding. If `apart` is true, matches are merged only if their messages are equal too.
     """
 
     pattern: str

@@ -37,7 +37,7 @@ class Samples:
         self._facts: dict[str, tuple[object, float]] = {}
 
     def add(self, status: ControllerStatus) -> None:
-        """Record the state of a controller. Call it every `INTERVAL` seconds."""
+        """Record the state of a controller. Call this method every `INTERVAL` seconds."""
         past = self._controllers.setdefault(status.name, deque([_Sample()] * KEPT, maxlen=KEPT))
         past.append(_Sample(status.queue.ready, status.runs, status.failures, status.seconds))
 

@@ -17,7 +17,7 @@ from pysedna.sedna.api.learning import TrainTrigger
 State = Literal["starting", "running", "succeeded", "failed"]
 WorkerState = Literal["starting", "running", "trouble", "succeeded", "failed"]
 ENDED = ("succeeded", "failed")
-TERMINATING = "Terminating"  # the reason of a worker whose pod is being deleted
+TERMINATING = "Terminating"  # the value of `Worker.reason` while the worker's pod is being deleted
 
 
 class _Value(msgspec.Struct, frozen=True, rename="camel"):
@@ -74,7 +74,7 @@ class Training(_Value, frozen=True):
 
     :param share: the fraction of the new samples that is used for training.
     :param used: the number of samples that earlier rounds have used.
-    :param previous: the time at which the previous training took its samples.
+    :param previous: the time at which the samples for the previous training were selected.
     :param enough: the time since which there have been enough new samples, or empty if that is unknown.
     """
 
@@ -92,7 +92,7 @@ class Round(_Value, frozen=True):
         samples was not recorded.
     :param failures: how often this round has failed.
     :param failure: the condition of the most recent failure.
-    :param poll_period: the polling period for hot model updates, in seconds.
+    :param poll_period: the seconds between two checks by a running inference worker for a new model (a hot update).
     """
 
     stage: str
@@ -234,8 +234,8 @@ class Server(_Value, frozen=True):
 class Leader(_Value, frozen=True):
     """The manager that is the leader, and the time at which it became the leader. Unknown values are empty.
 
-    If `name` is empty, `since` is the start of the period without a leader. `expired` is true if the Lease was
-    observed for its whole duration, and no manager renewed it.
+    If `name` is empty, `since` is the start of the period without a leader. `expired` is true if the Lease was watched
+    for a full lease duration, and no manager renewed it in that time.
     """
 
     name: str = ""
@@ -255,7 +255,7 @@ class Snapshot(_Value, frozen=True):
 
     :param nodes: the cluster's nodes, or an empty tuple if they cannot be read.
     :param datasets: only the Datasets that have a problem, or that an incremental or lifelong learning job uses.
-    :param unchecked: the job kinds that the user of `pysedna status` may not list.
+    :param unchecked: the job kinds that the user of `pysedna status` is not allowed to list.
     """
 
     cluster: str
@@ -277,7 +277,7 @@ class Finding(_Value, frozen=True):
     :param id: an identifier that stays the same for as long as the problem lasts.
     :param message: the details, as the cluster reports them.
     :param advice: what the user should do.
-    :param command: the arguments of a read-only command that shows more details. For a paused job, the command
+    :param command: a read-only command that shows more details, as a list of arguments. For a paused job, the command
         resumes the job instead.
     :param jobs: the ids of the affected jobs.
     :param blocks: whether the problem keeps the workers of all jobs from being started or replaced.

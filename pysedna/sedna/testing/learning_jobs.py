@@ -5,8 +5,9 @@ sees the job, and ignores later changes to them. Likewise, it stores the Dataset
 them.
 
 A job's state is a stage and a condition type, such as Train/Waiting. In Train/Waiting, the local controller starts a
-training whenever there are enough new samples, even if the manager has not yet heard of the previous training. It
-handles every other state only once, until it has seen the job in Train/Waiting again.
+training whenever there are enough new samples, even if the manager has not yet heard of the previous training. The
+local controller handles every other state only once per round. It handles such a state again only after it has seen the
+job return to Train/Waiting.
 """
 
 from __future__ import annotations
@@ -187,7 +188,7 @@ def _deploy(key: Key, memory: _Memory, conditions: Any, objects: Any, count: int
 def _trained_model(key: Key, conditions: Any, like: Mapping[str, Any]) -> dict[str, Any]:
     """Return the first trained model whose format and device match the Model `like`.
 
-    If any field of any trained model has the wrong type, none of the models is found.
+    As in the real local controller, no model is found at all if any field of any trained model has the wrong type.
     """
     models = models_of(newest(conditions, TRAIN, COMPLETED), "output")
     if all(isinstance(model.get(name), type | None) for model in models for name, type in _MODEL_FIELDS.items()):

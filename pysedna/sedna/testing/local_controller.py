@@ -32,11 +32,11 @@ GREETING = '{"namespace":"","resourceKind":"","resourceName":"","operation":""}'
 class LocalController:
     """A simulated local controller that connects to the manager at `url` as the node `node`.
 
-    Use it as a context manager, which runs it on a thread, or await `run` yourself. The other methods may be called
-    from any thread.
+    Use the class as a context manager, which runs the local controller on its own thread, or await `run` yourself. The
+    other methods may be called from any thread.
 
     :param token: a token that is sent after the node's name, as with NODENAME="edge1 TOKEN"
-    :param tls: the TLS context that a tunnel on the node would use
+    :param tls: the TLS context for the connection. On a real node, a proxy (`Tunnel`) adds TLS for the local controller
     :param samples: maps the URL of each Dataset to its number of samples
     :param retry: the seconds to wait before reconnecting after the connection is lost
     :param period: the seconds between checks of the samples and the learning jobs

@@ -34,16 +34,16 @@ class LocalControllerState:
         self.objects: dict[Key, Any] = {}
         """The objects in the local controller's memory, as plain data."""
         self.database: set[Key] = set()
-        """The keys of the objects in the on-disk database. After a restart, it may have more entries than `objects`."""
+        """The keys of the objects in the on-disk database. After a restart, this can include keys not in `objects`."""
         self.removed_files: set[str] = set()
-        """The hot-update files whose directories the local controller removed when their jobs were deleted."""
+        """The paths in the hot-update annotation of deleted jobs. A real local controller removes their directories."""
         self.samples = dict(samples or {})
         self._counted: dict[Key, int] = {}
         self._learning = LearningJobs()
         self.hot_updates = self._learning.hot_updates
         """The URLs of the models that the local controller has handed to running inference workers."""
         self.revoked_keys = self._learning.revoked_keys
-        """The values of ACCESS_KEY_ID that the store rejects. A job that uses such a key makes no progress."""
+        """The values of ACCESS_KEY_ID that the S3 storage rejects. A job that uses such a key makes no progress."""
         self._last = float("-inf")
         self._last_frame_at: dict[Key, float] = {}
         self._deleted: dict[Key, float] = {}
@@ -83,7 +83,7 @@ class LocalControllerState:
         return [*counts, *self._learning.poll(self.objects, self.samples)]
 
     def restart(self, now: float) -> None:
-        """Simulate a restart, which loses the in-memory state and recent deletes that had not reached the disk."""
+        """Simulate a restart, which loses the in-memory state and undoes deletes that had not reached the disk yet."""
         self.database |= {key for key, at in self._deleted.items() if now - at < DISK}
         self.objects.clear()
         self._deleted.clear()
@@ -97,7 +97,7 @@ class LocalControllerState:
         if key.kind != "dataset" or key not in self.objects:
             return None
         samples = self.samples.get(self.objects[key]["spec"]["url"], 0)
-        if samples == self._counted.get(key, 0):  # so 0 is never reported
+        if samples == self._counted.get(key, 0):  # the count starts at 0, so an empty Dataset is not reported
             return None
         self._counted[key] = samples
         return Report(key, {"numberOfSamples": samples})

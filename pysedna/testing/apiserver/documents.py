@@ -1,7 +1,7 @@
 """Reads untrusted JSON into plain data that a store can process and serve.
 
 msgspec accepts integers of any size, and nesting as deep as the stack allows, which depends on the Python version. This
-module therefore enforces its own limits on both.
+module therefore enforces its own limits on the size of integers and on the depth of nesting.
 """
 
 import math
@@ -32,9 +32,10 @@ def read(text: bytes | memoryview | str) -> Any:
 
 
 def _within_limits(text: bytes) -> bool:
-    """Return whether the JSON text has too few brackets and consecutive digits to exceed a limit.
+    """Return True if the JSON text is certain to be within the limits on nesting depth and integer size.
 
-    This check is much faster than visiting all decoded values.
+    That is the case if the text has only few opening brackets and no long run of digits. Counting these characters is
+    much faster than visiting all decoded values.
     """
     return text.count(b"{") + text.count(b"[") < MAX_DEPTH and b"0" * 19 not in text.translate(_DIGITS_TO_ZERO)
 
@@ -42,7 +43,7 @@ def _within_limits(text: bytes) -> bool:
 def normalize(document: Any) -> Any:
     """Return a copy in which integers beyond 64 bits are floats, as in Kubernetes.
 
-    Raises ValueError if the document is nested too deeply, or contains a number that is not a finite float.
+    Raises ValueError if the document is nested too deeply, or contains NaN, infinity or an integer too big for a float.
     """
     if isinstance(document, dict):
         return {

@@ -85,7 +85,8 @@ class ApiResponse(NamedTuple):
 class Endpoints:
     """Handles the requests for the resources of one registry. Not thread-safe.
 
-    :param call_webhook: passed to `Writes`. If it is None, no webhooks are called, and `handle` never suspends.
+    :param call_webhook: a function that sends an AdmissionReview to a webhook (see `Writes`). If it is None, no
+        webhooks are called, and the coroutine `handle` finishes without suspending.
     """
 
     def __init__(self, registry: Registry, call_webhook: Call | None) -> None:
@@ -316,7 +317,7 @@ def _write_options(request: ApiRequest, warnings: list[str]) -> WriteOptions:
 
 
 def _user_agent(request: ApiRequest) -> str:
-    """Return the program name in the User-Agent header, which is the field manager if the request names none."""
+    """Return the program name in the User-Agent header, which is the default field manager of a request."""
     name = request.user_agent.partition("/")[0]
     return "".join(filter(str.isprintable, name))[:_MAX_MANAGER] or "unknown"
 

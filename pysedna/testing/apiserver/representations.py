@@ -77,11 +77,11 @@ class View:
         return b'{"type":"' + type.encode() + b'","object":' + body + b"}\n"
 
     def _item(self, stored: Stored) -> bytes:
-        """Encode one item of a list. As in Kubernetes, items of built-in kinds have no apiVersion and kind."""
+        """Encode one item of a list. As in Kubernetes, items of built-in kinds omit apiVersion and kind."""
         if self.form == "metadata" or self.kind.custom is not None:
             return self._render(stored)
         resource = self.kind.resource
-        # The store always puts these two fields first, so they can be cut off without encoding the object again.
+        # In the stored JSON, apiVersion and kind always come first, so they can be cut off without encoding it again.
         known = f'{{"apiVersion":"{resource.api_version}","kind":"{resource.kind}",'.encode()
         return b"{" + stored.raw.removeprefix(known) if stored.raw.startswith(known) else stored.raw
 

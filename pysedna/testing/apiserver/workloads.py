@@ -1,13 +1,13 @@
 """A small model of how a cluster runs workloads. All functions except `send` are pure.
 
 A "move" is one request that a controller, the scheduler or a kubelet would send. `step` yields the next moves of the
-controller of one workload. The embedded cluster calls `step`, and simulates its nodes separately. `moves` also models a
-scheduler and the kubelet of a single node, for `assert_converges`. Both functions advance only one step at a time, so
-that an operator sees the intermediate states.
+controller of one workload. The embedded cluster calls `step`, and simulates its nodes separately. `assert_converges`
+calls `moves`, which also models a scheduler and the kubelet of a single node. Both `step` and `moves` advance only one
+step at a time, so that an operator sees the intermediate states.
 
-The model is simplified. A Deployment owns its pods directly, and replaces all of them once the first new pod is ready.
-A Job does not retry failed pods. A StatefulSet, however, creates and deletes its pods in the same order as the real
-controller, because operators depend on that order.
+The model is simplified. A Deployment owns its pods directly, without a ReplicaSet. In a rollout, it starts one new pod,
+and replaces all remaining pods at once when that pod is ready. A Job does not retry failed pods. A StatefulSet,
+however, creates and deletes its pods in the same order as the real controller, because operators depend on that order.
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ from typing import Literal, NamedTuple
 from informers import Client, Json, LabelSelector, ObjectKey
 
 BROKEN = "cannot-start"
-"""A marker text that breaks a pod.
+"""A string that a test can put into a pod spec to prevent the pod from starting.
 
-If the text appears in a container, the pod fails. If it appears in the pod's node selector or affinity, the pod is not
-scheduled.
+If the string appears anywhere in the definition of a container, the pod fails. If it appears in the pod's node selector
+or affinity, the pod is not scheduled.
 """
 NODE = "node"
 _REVISION, _TEMPLATE_HASH = "controller-revision-hash", "pod-template-hash"
@@ -35,7 +35,10 @@ _SOURCES = {
 
 
 class Move(NamedTuple):
-    """One request. `fields` is the new status for the verb "report", and a merge patch for the verb "patch"."""
+    """One request that a controller, the scheduler or a kubelet would send.
+
+    The verb "report" writes the status given in `fields`. The verb "patch" sends `fields` as a merge patch.
+    """
 
     verb: Literal["create", "patch", "bind", "report", "delete", "remove"]
     obj: Json
@@ -43,9 +46,9 @@ class Move(NamedTuple):
 
 
 def send(client: Client, move: Move) -> None:
-    """Send the request that a move describes.
+    """Send the API request that `move` describes.
 
-    Raises ApiError if the request fails, for example because another object now has the name of the move's object.
+    Raises ApiError if the request fails, for example because `move.obj` was replaced by a new object of the same name.
     """
     verb, obj, fields = move
     metadata, resource = obj["metadata"], client.resource(obj["apiVersion"], obj["kind"])
@@ -72,9 +75,9 @@ def step(
     nodes: Sequence[str],
     is_stuck: Callable[[Json], bool] = lambda _: False,
 ) -> Iterator[Move]:
-    """Yield the next moves of the controller of a workload or a PersistentVolumeClaim.
+    """Yield the next requests (moves) that the controller of a workload or a PersistentVolumeClaim would send.
 
-    :param objects: objects that include all pods and claims of `obj`, the oldest first
+    :param objects: the objects to search for the pods and PersistentVolumeClaims of `obj`, sorted with the oldest first
     :param now: the current time, as an RFC 3339 timestamp
     :param nodes: the nodes on which a DaemonSet runs
     :param is_stuck: a function that returns whether a pod will never be ready. The Deployment of such a pod exceeds its
@@ -95,7 +98,7 @@ def step(
 
 
 def moves(objects: Sequence[Json], now: str) -> Iterator[Move]:
-    """Yield the next moves of all controllers, the scheduler and the kubelet in a cluster with one node.
+    """Yield the next requests (moves) of all controllers, the scheduler and the kubelet in a cluster with one node.
 
     `now` is the current time, as an RFC 3339 timestamp.
     """
@@ -109,17 +112,17 @@ def moves(objects: Sequence[Json], now: str) -> Iterator[Move]:
 
 
 def terminations(objects: Sequence[Json]) -> Iterator[Move]:
-    """Yield the moves that remove the terminating pods, as a kubelet does once their containers have stopped."""
+    """Yield the requests (moves) with which a kubelet removes terminating pods once their containers have stopped."""
     return (Move("remove", obj) for obj in objects if obj["metadata"].get("deletionGracePeriodSeconds"))
 
 
 def is_broken(pod: Json) -> bool:
-    """Return whether the pod cannot start, because its spec contains the `BROKEN` marker."""
+    """Return whether the pod cannot start, because its spec contains the string `BROKEN` ("cannot-start")."""
     return is_unschedulable(pod) or BROKEN in json.dumps([*map(pod["spec"].get, ("initContainers", "containers"))])
 
 
 def is_unschedulable(pod: Json) -> bool:
-    """Return whether no node fits the pod, because its node selector or affinity contains the `BROKEN` marker."""
+    """Return whether no node fits the pod, because its node selector or affinity contains the string `BROKEN`."""
     return BROKEN in json.dumps([*map(pod["spec"].get, ("nodeSelector", "affinity"))])
 
 
@@ -144,9 +147,10 @@ def sources(value: object) -> Iterator[tuple[str, str]]:
 
 
 def blocking_pods(objects: Sequence[Json]) -> Iterator[Json]:
-    """Yield the broken, outdated pods that block the rolling update of a StatefulSet.
+    """Yield the pods that block the rolling update of a StatefulSet: those of an old revision that cannot start.
 
-    The StatefulSet would replace these pods only after they became ready (kubernetes/kubernetes#67250).
+    The StatefulSet controller waits for such a pod to become ready before it replaces the pod, so the update never
+    continues (kubernetes/kubernetes#67250).
     """
     for obj in objects:
         if (obj["apiVersion"], obj["kind"]) == ("apps/v1", "StatefulSet") and _is_ordered(obj) and _rolls(obj):
@@ -157,7 +161,7 @@ def blocking_pods(objects: Sequence[Json]) -> Iterator[Json]:
 
 
 def _scheduled(move: Move) -> Move:
-    """Set the node in a move that creates a pod, which saves a separate binding request for each pod."""
+    """If `move` creates a pod, set the pod's node in the same request, so that no separate binding is needed."""
     if (move.verb, move.obj["kind"]) != ("create", "Pod") or is_unschedulable(move.obj):
         return move
     return Move("create", move.obj | {"spec": {"nodeName": NODE} | move.obj["spec"]})
@@ -207,8 +211,8 @@ def _pod_status(pod: Json, phase: str, state: Json, *, ready: bool) -> Move:
 
 def _new_pod(owner: Json, labels: Json, name: str = "", **spec: object) -> Move:
     template, parent = owner["spec"]["template"], owner["metadata"]
-    # Pods with generated names are compared by their name prefix. A Job and a Deployment may have the same name, so the
-    # pods of a Job get a different prefix.
+    # `assert_converges` identifies a pod with a generated name by its name prefix. A Job and a Deployment can have the
+    # same name, so add "job-" to the prefix of a Job's pods to tell them apart.
     infix = "job-" * (owner["kind"] == "Job")
     metadata = {
         **({"name": name} if name else {"generateName": f"{parent['name']}-{infix}"}),
@@ -267,7 +271,10 @@ def _daemon_set(obj: Json, pods: Sequence[Json], nodes: Sequence[str]) -> Iterat
 
 
 def _by_revision(obj: Json, pods: Sequence[Json]) -> tuple[list[Json], list[Json]]:
-    """Return two lists: the active pods of the current template (ready pods first), and all pods of other templates."""
+    """Return two lists: the active pods with the current pod template, and all pods with any other template.
+
+    A pod is active if it has not finished and is not being deleted. In the first list, the ready pods come first.
+    """
     revision, new, old = _revision(obj), list[Json](), list[Json]()
     for pod in pods:
         if pod["metadata"].get("labels", {}).get(_TEMPLATE_HASH) != revision:
@@ -278,7 +285,7 @@ def _by_revision(obj: Json, pods: Sequence[Json]) -> tuple[list[Json], list[Json
 
 
 def _replace(obj: Json, new: Sequence[Json], old: Sequence[Json], count: int, **spec: object) -> Iterator[Move]:
-    """Yield the moves that replace the old pods with `count` new pods.
+    """Yield the requests (moves) that replace the old pods with `count` new pods.
 
     Old pods that are ready are kept until all new pods are ready, unless the strategy is Recreate.
     """
@@ -298,7 +305,8 @@ def _job(job: Json, pods: Sequence[Json], now: str) -> Iterator[Move]:
         yield from _report(job, conditions=[{"type": "Suspended", "status": "True", "reason": "JobSuspended"}])
         yield from (Move("delete", pod) for pod in pods if _is_active(pod))
         return
-    # Ignore a pod that fails because it is being deleted. This Job does not retry, so that pod would fail the Job.
+    # Ignore a pod that fails because it is being deleted. Jobs in this model do not retry, so counting that pod would
+    # fail the whole Job.
     phases = [_phase(pod) for pod in pods if not (_is_deleted(pod) and _phase(pod) == "Failed")]
     parallelism = job["spec"].get("parallelism", 1)
     count = job["spec"].get("completions", max(parallelism, 1))
@@ -346,7 +354,7 @@ def _stateful_status(obj: Json, pods: Sequence[Json]) -> Iterator[Move]:
     update, ready = _revision(obj), sum(map(_is_ready, pods))
     revisions = [pod["metadata"].get("labels", {}).get(_REVISION) for pod in pods if not _is_deleted(pod)]
     has_rolled = revisions.count(update) == ready == len(pods) == obj["spec"]["replicas"]
-    # With OnDelete, the real controller never advances the current revision.
+    # With the update strategy OnDelete, the real controller never changes `status.currentRevision`.
     current = update if has_rolled and _rolls(obj) else obj.get("status", {}).get("currentRevision", update)
     counts = {"currentReplicas": revisions.count(current), "updatedReplicas": revisions.count(update)}
     counts |= {"replicas": len(pods), "readyReplicas": ready, "availableReplicas": ready}

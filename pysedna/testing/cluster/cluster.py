@@ -55,7 +55,7 @@ class LocalCluster:
     :param processes: the names of the nodes that run their pods as processes on this machine instead of simulating
         them, or True for all nodes.
     :param process_options: how the nodes in `processes` run their pods.
-    :param stall: seconds after which a client that does not read its watch is disconnected.
+    :param stall: the number of seconds after which the server disconnects a client that has stopped reading its watch.
     :raises ValueError: if the name of a node is invalid, repeated or unknown, or options contradict each other.
     """
 
@@ -108,7 +108,7 @@ class LocalCluster:
 
         :raises StartError: if the address cannot be used, or the system is Windows.
         :raises StateFileError: if the state file is damaged or in use, or another user could have written to it.
-        :raises DirectoryError: if the directory of the process nodes cannot be used.
+        :raises DirectoryError: if the nodes that run pods as processes cannot use the directory for their files.
         :raises pysedna.testing.ControlPlaneError: if the real control plane is not installed or does not start.
         """
         if sys.platform == "win32":
@@ -151,7 +151,8 @@ class LocalCluster:
         from pysedna.testing.cluster.controllers import setup_controllers, setup_nodes
         from pysedna.testing.cluster.volume_provisioner import setup_provisioner
 
-        # The server is on this machine and has few clients, so informers reconnect at once after an interruption.
+        # Use a short back-off, so that informers reconnect quickly after an interruption. This does not overload the
+        # server, which is on this machine and has few clients.
         reconnect = ReflectorConfig(backoff=BackoffConfig(base=0.01, cap=0.5))
         manager = Manager(client, name="localcluster", http=None, reflector_config=reconnect)
         simulated = [name for name in self._nodes if name not in self._process_names]
@@ -241,7 +242,7 @@ class LocalCluster:
             create_or_update(resource, definition, partial(_set_spec, definition["spec"]))
 
     def compact(self) -> None:
-        """Discard the watch history, so that older resource versions and continue tokens get 410 Expired."""
+        """Discard the watch history. Requests with an older resource version or continue token then get 410 Expired."""
         server = self._running()
         if isinstance(server, ApiServer):
             server.call(server.backend.store.compact)
@@ -289,7 +290,7 @@ def _set_spec(spec: Mapping[str, Any], definition: dict[str, Any]) -> None:
 def _check_node_names(nodes: Sequence[str]) -> list[str]:
     resource = built_in("Node").resource
     for name in nodes:
-        # The name is also the value of the label kubernetes.io/hostname.
+        # A node's name must also be a valid label value, because it is used for the label kubernetes.io/hostname.
         if any(metadata_problems(resource, {"name": name, "labels": {"kubernetes.io/hostname": name}})):
             raise ValueError(f"nodes: invalid name {name!r}: use at most 63 of the characters a-z, 0-9, '-' and '.'")
     twice = sorted(name for name, count in Counter(nodes).items() if count > 1)
@@ -310,9 +311,11 @@ def _process_names(processes: bool | Sequence[str], nodes: Sequence[str]) -> lis
 def _first_version() -> int:
     """Return the first resource version for a new cluster, which is the current Unix time in microseconds.
 
-    A new cluster may replace an old cluster on the same port while clients still remember old resource versions.
-    Because the new cluster starts above all of those versions, the clients' watches expire and the clients list again.
-    Otherwise, they would wait until the new cluster reached their versions. A write takes much longer than a
-    microsecond, so a cluster's resource version never overtakes the clock.
+    A new cluster may replace an old cluster on the same port while clients still remember old resource versions. If the
+    new cluster started below those versions, the clients would wait until it had caught up. Because it starts above
+    them, the clients' watches expire and the clients list again.
+
+    The current time is above all versions of the old cluster, because the version grows by one with each write, and a
+    write takes much longer than a microsecond.
     """
     return time.time_ns() // 1000

@@ -1,4 +1,7 @@
-"""Exceptions of the embedded cluster. Error responses of its API become `informers.errors.ApiError` in the client."""
+"""Exceptions of the embedded cluster.
+
+Error responses of the cluster's API are not defined here. The client raises them as `informers.errors.ApiError`.
+"""
 
 
 class LocalClusterError(Exception):
@@ -27,11 +30,14 @@ class ClusterNotRunningError(LocalClusterError):
 
 
 class DirectoryError(LocalClusterError):
-    """The directory for the files of process nodes cannot be used. The message contains its path and the reason."""
+    """The nodes that run pods as processes cannot use the directory for their files.
+
+    The message contains the directory's path and the reason.
+    """
 
 
 class CreateContainerError(LocalClusterError):
     """The container cannot be created as specified. The message becomes part of the pod's status.
 
-    The node tries again, because a missing object or directory may be created later.
+    The node tries again to create the container, because a missing object or directory may appear later.
     """

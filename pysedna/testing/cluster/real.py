@@ -15,7 +15,8 @@ from pysedna.testing.control_plane.control_plane import ControlPlane
 from pysedna.testing.control_plane.servers import CONTROLLERS
 from pysedna.testing.control_plane.settings import Settings
 
-# `ControlPlane` does not run these controllers by default, so that tests can write the status of their kinds.
+# `ControlPlane` does not run these controllers by default, so that tests can write the status of StatefulSets,
+# DaemonSets and PersistentVolumeClaims themselves. A `LocalCluster` enables the controllers.
 _MORE_CONTROLLERS = ("statefulset-controller", "daemonset-controller", "persistentvolume-binder-controller")
 
 
@@ -26,20 +27,22 @@ def start_control_plane(cleanup: ExitStack, *, controllers: bool, process_nodes:
     :param process_nodes: the nodes for which to serve logs and exec.
     :raises pysedna.testing.ControlPlaneError: if its programs are missing or do not start.
     """
-    # Our nodes must never join the user's cluster, where they would take over pending pods.
+    # Always start a new control plane. If our nodes joined the user's existing cluster, they would take over its
+    # pending pods.
     settings = replace(Settings.from_environment(), use_existing_cluster=False)
     names = (*CONTROLLERS, *_MORE_CONTROLLERS) if controllers else ()
-    # This plugin taints each new node as not ready, and no controller in this cluster would remove the taint.
+    # Disable the plugin that taints each new node as not ready, because no controller here would remove the taint.
     flags = ["--disable-admission-plugins=TaintNodesByCondition"]
     if process_nodes is None:
         return cleanup.enter_context(ControlPlane(controllers=names, api_server_args=flags, settings=settings))
-    # Anyone who can access etcd or a node can run programs as this user, so both require a client certificate.
+    # Anyone who can connect to etcd or to a node's kubelet API can run programs as this user. Both servers therefore
+    # require a client certificate.
     certificate, key = self_signed(process_nodes.layout.directory, "127.0.0.1", *process_nodes.addresses.values())
     flags += [
-        # Give Services loopback addresses, so that the relay can listen on them. The range is random because all
-        # clusters on this machine share the loopback network.
+        # Give Services loopback addresses, so that the nodes' Service proxy can listen on them. The range is chosen at
+        # random to avoid collisions, because all clusters on this machine share the loopback network.
         f"--service-cluster-ip-range=127.{secrets.choice(range(SERVICES, PODS))}.0.0/16",
-        "--enable-aggregator-routing=false",  # call webhooks in pods through the Service address too
+        "--enable-aggregator-routing=false",  # call webhooks at the address of their Service, not of their pod
         "--kubelet-preferred-address-types=InternalIP",
         f"--kubelet-certificate-authority={certificate}",
         f"--kubelet-client-certificate={certificate}",

@@ -4,8 +4,8 @@ The database uses a write-ahead log, so no acknowledged write is lost if the pro
 first opened read-only. If the file is damaged, belongs to another program or has a different schema version, it is
 rejected and left unchanged.
 
-The file contains Secrets, and pods that process nodes would run. For this reason, only its owner may access the file,
-and a file that another user could have written is rejected.
+The file contains Secrets. It also contains pods, whose commands a node may run as processes of the current user. For
+these reasons, only its owner may access the file, and a file that another user could have written is rejected.
 """
 
 import sqlite3
@@ -54,7 +54,8 @@ class StateFile:
         except sqlite3.Error as error:
             raise self._to_error(error) from error
         try:
-            # Check again: in a shared directory such as /tmp, another user may have just created the write-ahead log.
+            # Check the files again. In a shared directory such as /tmp, another user may have created the write-ahead
+            # log since the first check.
             self._trusted_files()
         except OSError as error:
             self.close()
@@ -93,7 +94,10 @@ class StateFile:
         self._database.close()
 
     def _trusted_files(self) -> list[Path]:
-        """Return the paths of the database and its auxiliary files. Raises PermissionError if a path is not trusted."""
+        """Return the paths of the database and its auxiliary files.
+
+        :raises PermissionError: if another user could have written one of the files.
+        """
         return [trusted_path(f"{self._path}{suffix}") for suffix in ("", "-wal", "-shm", "-journal")]
 
     def _open(self, first_version: int | None) -> None:

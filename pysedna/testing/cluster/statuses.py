@@ -1,4 +1,4 @@
-"""Writes the status of a pod. Both simulated nodes and process nodes use this module."""
+"""Writes the status of a pod, both for simulated nodes and for nodes that run pods as processes."""
 
 from collections.abc import Mapping
 from typing import Any

@@ -19,7 +19,10 @@ _PROVISIONED_BY = "pv.kubernetes.io/provisioned-by"
 
 
 def setup_provisioner(manager: Manager) -> None:
-    """Create the default StorageClass, and add controllers that create, expand and delete the volumes of any class."""
+    """Create the default StorageClass, and add controllers that create, expand and delete PersistentVolumes.
+
+    The controllers serve all PersistentVolumeClaims, whatever their StorageClass.
+    """
     # The API server only lets a claim grow if the claim's StorageClass allows volume expansion.
     metadata = {"name": "standard", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}
     storage_class = {"metadata": metadata, "provisioner": _DRIVER, "allowVolumeExpansion": True}

@@ -2,7 +2,8 @@
 
 Each program is looked up in these places, in order: the program's own environment variable (``TEST_ASSET_ETCD``, ...),
 the directory ``KUBEBUILDER_ASSETS``, and the cache of `pysedna install-kube`. The programs need not come from the same
-place. For example, envtest's asset directories contain no kube-controller-manager, which can then come from the cache.
+place. For example, envtest's asset directories contain no kube-controller-manager, so that program can come from the
+cache while the other two come from envtest.
 """
 
 from __future__ import annotations

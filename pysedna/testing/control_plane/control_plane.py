@@ -24,13 +24,13 @@ class ControlPlane:
     """A control plane on free loopback ports, with its data in a temporary directory. A context manager.
 
     There is no scheduler and no kubelet, so pods stay Pending unless there are simulated nodes
-    (`pysedna.testing.cluster.controllers.setup_nodes`). The garbage collector discovers new kinds within 30 seconds.
-    The servers are killed, and the temporary directory is removed, when the process that started them exits, even by
-    SIGKILL.
+    (`pysedna.testing.cluster.controllers.setup_nodes`). The garbage collector needs up to 30 seconds to discover a new
+    kind. When the process that started the servers exits, the servers are killed and the temporary directory is
+    removed. This also happens if that process is killed with SIGKILL.
 
     With ``USE_EXISTING_CLUSTER=true``, no servers are started, and the cluster of the current kubeconfig is used
-    instead. Calls that would disrupt that cluster raise ExternalClusterError, and `stop` deletes the users that
-    `add_user` has added to it.
+    instead. Calls that would disrupt that cluster, such as `freeze`, raise ExternalClusterError. `stop` deletes the
+    users that `add_user` has added to that cluster.
 
     This class is not thread-safe, but its `client` is.
 
@@ -40,8 +40,8 @@ class ControlPlane:
     :param controllers: the controllers to enable in kube-controller-manager. If the list is empty,
         kube-controller-manager is not needed
     :param api_server_args: additional flags for kube-apiserver, such as ``--feature-gates=WatchList=false``.
-        Pods get the token of their service account only with ``--enable-admission-plugins=ServiceAccount``.
-        A webhook behind a Service of type ExternalName needs ``--enable-aggregator-routing=false``.
+        To give pods the token of their service account, pass ``--enable-admission-plugins=ServiceAccount``.
+        To call a webhook behind a Service of type ExternalName, pass ``--enable-aggregator-routing=false``.
     :param etcd_tls: a certificate for 127.0.0.1 and its key, as returned by `self_signed`. If given, etcd requires its
         clients to present this certificate. Otherwise, all users of this machine can read from and write to etcd.
     :param settings: the locations of the programs, and their start and stop timeouts; by default they are read from the
@@ -107,7 +107,7 @@ class ControlPlane:
     def stop(self, timeout: float | None = None) -> bool:
         """Kill the servers, close the clients and remove the temporary directory. Always returns True.
 
-        :param timeout: a number of seconds, as in `LocalCluster.stop`. It is ignored, because killing is fast
+        :param timeout: ignored, because killing is fast. The parameter exists to match `LocalCluster.stop`
         """
         if self._pid != os.getpid():  # a forked child must not stop the cluster of its parent
             return True
@@ -230,7 +230,7 @@ class ControlPlane:
     def compact(self) -> None:
         """Drop the history in etcd, and restart the API server to empty its cache. Takes about five seconds.
 
-        Afterwards, all earlier resource versions and continue tokens, even the newest, are rejected with 410 Expired.
+        Afterwards, every resource version and continue token from before the call is rejected with 410 Expired.
         """
         self._own_servers("compact etcd").compact()
 

@@ -39,7 +39,7 @@ def kubeconfig(*, server: str, certificate_authority: bytes, token: str) -> str:
 
 
 def for_user(path: str, *, user: str, token: str) -> str:
-    """Return the content of a kubeconfig for another user of the current cluster in an existing kubeconfig.
+    """Return the content of a kubeconfig with the cluster of an existing kubeconfig, but with a different user.
 
     `path` is the path of the existing kubeconfig, or several paths joined by ``:``. Raises informers.errors.ConfigError
     if these files have no current context or cluster.
@@ -58,7 +58,10 @@ def for_user(path: str, *, user: str, token: str) -> str:
 def _named(
     configs: Sequence[tuple[Path, dict[str, Any]]], section: str, name: str, member: str
 ) -> tuple[Path, dict[str, Any]]:
-    """Return the first file that has an entry with this name, and the entry. kubectl also uses the first match."""
+    """Return the first kubeconfig file that has an entry with this name in `section`, together with that entry.
+
+    kubectl also uses the first match if several files define the same name.
+    """
     for file, config in configs:
         for entry in config.get(section) or ():
             if entry["name"] == name:

@@ -37,7 +37,10 @@ class Package:
     version: str
     programs: tuple[str, ...]
     sha256: dict[str, str]
-    """The checksum of the tested build, by conda platform. Other platforms use the checksum in the channel's index."""
+    """Maps a conda platform to the checksum of the build that was tested on that platform.
+
+    On a platform that is not listed, the download is verified with the checksum in the channel's index.
+    """
 
 
 PACKAGES = (
@@ -184,7 +187,7 @@ async def _download(record: RepoDataRecord, archive: Path, report: Callable[[], 
 
     download = asyncio.create_task(download_to_path(Client.default_client(), record.url, archive))
     size, last_growth = 0, time.monotonic()
-    while not download.done():  # after an exception, asyncio.run cancels the task
+    while not download.done():  # if this loop raises an exception, asyncio.run cancels the download task
         await asyncio.wait([download], timeout=_PROGRESS_SECONDS)
         if _size(archive) > size:
             size, last_growth = _size(archive), time.monotonic()

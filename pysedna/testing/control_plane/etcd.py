@@ -18,9 +18,10 @@ KeyPair = tuple[Path, Path]
 
 
 def is_member(url: str, name: str, tls: KeyPair | None = None) -> bool:
-    """Return whether the etcd that listens at `url` has a member with this name, and so is not some other etcd.
+    """Return whether the etcd that listens at `url` has a member with this name.
 
-    Raises OSError or HTTPError if the request fails.
+    This check tells the etcd that the caller started from an unrelated etcd on the same port. Raises OSError or
+    HTTPError if the request fails.
     """
     members = _post(url, tls, "/v3/cluster/member/list", {}, timeout=_PROBE_SECONDS).get("members", [])
     return any(member.get("name") == name for member in members)

@@ -65,7 +65,7 @@ def install_webhooks(client: Client, configurations: Iterable[ObjectLike], *, ur
     :param client: a client that may write webhook configurations
     :param configurations: complete manifests
     :param url: ``https://HOST:PORT`` of the webhook server. Services have no endpoints in a test control plane, so
-        every ``clientConfig.service`` is replaced by this URL, followed by the path that the service reference has.
+        every ``clientConfig.service`` is replaced by this URL, with the ``path`` of the service reference appended.
     :param authority: the CA certificate, in PEM format, with which the API server verifies the webhook server
     :raises ApiError: a configuration is rejected
     """

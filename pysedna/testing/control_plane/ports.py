@@ -1,8 +1,8 @@
 """Chooses loopback ports that are likely to stay free while a server restarts.
 
-A port that the kernel chooses (when a socket binds to port 0) is an ephemeral port, which an outgoing connection can
-take whenever it is free. This module chooses ports below the ephemeral range, so another process can take such a port
-only by asking for that exact number.
+When a socket binds to port 0, the kernel chooses an ephemeral port. While the server is down, any outgoing connection
+could be given that same port. This module therefore chooses ports below the ephemeral range. Another process can take
+such a port only by asking for that exact number.
 """
 
 from __future__ import annotations

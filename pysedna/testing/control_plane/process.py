@@ -22,16 +22,16 @@ _FREEZE_SECONDS = 10.0
 
 
 class Server:
-    """A background program that runs until it is stopped, or until this process ends, even by SIGKILL.
+    """A program that runs in the background until it is stopped, or until the Python process that started it ends.
 
-    The program's output is appended to ``FOLDER/NAME.log``. The program can be started again after it has exited. Not
-    thread-safe.
+    The program is killed even if that Python process ends by SIGKILL. The program's output is appended to the file
+    ``NAME.log`` in `directory`. The program can be started again after it has exited. Not thread-safe.
     """
 
     def __init__(self, name: str, *, directory: Path, temporary: bool) -> None:
         """Create a server that is not yet running.
 
-        :param temporary: remove `directory` if this process is killed
+        :param temporary: remove `directory` if the current Python process exits while the program is still running
         """
         self.name = name
         self.log_file = directory / f"{name}.log"
@@ -48,7 +48,7 @@ class Server:
 
     @property
     def running(self) -> bool:
-        """Whether the process exists, frozen or not."""
+        """Whether the program is running. A program that `freeze` has suspended counts as running."""
         return self._process is not None and self._process.poll() is None
 
     def start(self, command: Sequence[str | Path], environment: Mapping[str, str] | None = None) -> None:
@@ -67,7 +67,7 @@ class Server:
                 stdout=subprocess.PIPE,
                 stderr=log,
                 bufsize=0,
-                start_new_session=True,  # Ctrl-C must reach the tests only, which then stop the servers in order
+                start_new_session=True,  # Ctrl-C must reach only the tests, which then stop the servers in order
             )
         output = self._process.stdout
         assert output is not None
@@ -96,7 +96,7 @@ class Server:
 
     @property
     def exit_status(self) -> int | None:
-        """The exit status as a shell reports it (137 after SIGKILL), or None if the program runs or never started."""
+        """The exit status as a shell reports it, such as 137 after SIGKILL. None until the program has exited."""
         return None if self._process is None else self._process.poll()
 
     def log_tail(self) -> str:
@@ -143,7 +143,9 @@ class Server:
                 self._send(signal.SIGKILL)
             process.wait()
         assert process.stdin is not None
-        process.stdin.close()  # close the pipe last, because the supervisor takes that as the exit of this process
+        # The program runs under a supervisor process (supervisor.py), which treats a closed stdin as a sign that this
+        # Python process has died. Close the pipe only now, after the program has exited.
+        process.stdin.close()
         return graceful
 
     def _all_threads_stopped(self) -> bool:
@@ -162,7 +164,7 @@ class Server:
         if timeout > 0:
             with suppress(ServerNotRunningError):
                 self._send(signal.SIGTERM)
-                self._send(signal.SIGCONT)  # a frozen process handles no signals
+                self._send(signal.SIGCONT)  # if the program is suspended, it must resume to handle the SIGTERM
         try:
             process.wait(timeout)
         except subprocess.TimeoutExpired:

@@ -34,9 +34,10 @@ CONTROLLERS = (
 """The controllers of kube-controller-manager that run by default."""
 
 # A watch without a resource version fails unless the API server's watch cache catches up with etcd's revision within
-# 3 s. The API server does not request progress notifications from an etcd older than 3.4.31 or 3.5.13, so such an etcd
-# must send them often by itself. The interval is set with an environment variable because later etcd releases rename
-# the option: they would reject an unknown flag, but they ignore an unknown variable.
+# 3 s. The cache learns that revision from etcd's progress notifications. The API server does not request these
+# notifications from an etcd older than 3.4.31 or 3.5.13, so configure etcd to send them often without being asked.
+# The interval is set with an environment variable and not with a flag, because later etcd releases rename the option.
+# These releases would reject the unknown flag, but they ignore an unknown variable.
 _ETCD_ENVIRONMENT = {"ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL": "500ms"}
 
 _START_TRIES = 5
@@ -150,7 +151,8 @@ class Servers:
                 self.api_server.kill()
                 if _PORT_TAKEN not in error.log or time.monotonic() >= deadline:
                     raise
-        # After several lost connections, the controllers would wait up to half a minute before they reconnect.
+        # Restart the controllers too. After several lost connections, they would otherwise wait up to half a minute
+        # before they reconnect.
         self.restart_controllers()
 
     def restart_controllers(self) -> None:
@@ -250,7 +252,8 @@ class Servers:
     def _controllers_are_active(self) -> bool:
         if "clusterrole-aggregation-controller" in self._controllers:
             admin = self._get("/apis/rbac.authorization.k8s.io/v1/clusterroles/admin")
-            # The rule for pods/log reaches the role "admin" last, because it is aggregated through "view" and "edit".
+            # Role aggregation is complete once "admin" has the rule for pods/log. That rule arrives last, because it
+            # is first copied from "view" to "edit", and only then from "edit" to "admin".
             if b'"pods/log"' not in admin:
                 return False
         if "serviceaccount-controller" not in self._controllers:

@@ -29,7 +29,7 @@ _DURATION_PART = re.compile(r"(\d+\.?\d*|\.\d+)(ns|us|µs|ms|s|m|h)")
 @checked
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """The settings from the environment variables."""
+    """The settings of a `ControlPlane`, which are usually read from environment variables."""
 
     cache: Path
     """The cache for installed programs, with one directory per version."""
@@ -52,7 +52,7 @@ class Settings:
         """
         env = os.environ if environment is None else environment
         cache_home = env.get("XDG_CACHE_HOME") or ""
-        # the XDG specification requires that relative paths are ignored
+        # The XDG specification says to ignore XDG_CACHE_HOME if it is a relative path.
         home = Path(cache_home) if cache_home.startswith("/") else Path(env.get("HOME") or Path.home()) / ".cache"
         return cls(
             cache=home / "pysedna" / "kube",

@@ -2,16 +2,17 @@
 
 `process.Server` starts the supervisor as ``python supervisor.py PARENT FOLDER COMMAND...``.
 
-PARENT is the id of the process to watch. When that process exits, even by SIGKILL, the kernel closes the pipe on the
-supervisor's standard input and marks the supervisor's pidfd for PARENT as readable. The supervisor then kills COMMAND.
-The pipe alone is not enough, because a forked child of PARENT keeps the pipe open. If the supervisor itself is killed,
-the kernel kills COMMAND.
+PARENT is the id of the process to watch. The supervisor kills COMMAND when that process exits, even by SIGKILL. The
+supervisor detects the exit in two ways: the pipe on its standard input is closed, and its pidfd for PARENT becomes
+readable. The pipe alone is not enough, because a forked child of PARENT keeps the pipe open. If the supervisor itself
+is killed, the kernel kills COMMAND.
 
 FOLDER is removed if PARENT exits without having stopped the server. If FOLDER is an empty string, nothing is removed.
 
-Each byte on standard input is the number of a signal to send to COMMAND. The supervisor sends the signals because it is
-the parent of COMMAND, and so cannot accidentally signal another process that has reused the id. The first line on
-standard output is the process id of COMMAND. The supervisor exits with the exit status of COMMAND.
+Each byte on standard input is the number of a signal to send to COMMAND. PARENT does not send the signals itself,
+because COMMAND might have exited and another process might have reused its id. Only the supervisor, as the direct
+parent of COMMAND, can rule that out. The first line on standard output is the process id of COMMAND. The supervisor
+exits with the exit status of COMMAND.
 
 This module has few imports, so that it starts in about 20 ms.
 """
@@ -34,7 +35,7 @@ def main(parent: int, directory: str, command: list[str]) -> int:
     ended_read, ended_write = os.pipe()
     signal.set_wakeup_fd(_nonblocking(ended_write))
     signal.signal(signal.SIGCHLD, lambda *_: None)
-    signal.pthread_sigmask(signal.SIG_SETMASK, [])  # unblock all signals, because the signal mask comes from PARENT
+    signal.pthread_sigmask(signal.SIG_SETMASK, [])  # unblock the signals that the parent process may have blocked
     lost = _watch_parent(parent)
     process = _start(command)
     os.write(1, b"%d\n" % process.pid)
@@ -77,7 +78,10 @@ def _start(command: list[str]) -> subprocess.Popen[bytes]:
 
 
 def _forward_signals(process: subprocess.Popen[bytes], ended: int, lost: int) -> bool:
-    """Forward signals to the command until it or the parent exits. Return True if the parent has exited."""
+    """Send the signals whose numbers arrive on standard input to `process`, until it or the supervisor's parent exits.
+
+    Return True if the supervisor's parent has exited.
+    """
     poll = select.poll()
     for descriptor in (0, ended, lost):
         poll.register(descriptor, select.POLLIN)

@@ -14,7 +14,7 @@ The modules, from the highest level to the lowest:
 - `check` is the entry point. `explorer` generates scenarios, using field values from `edits`. `search` chooses which
   runs to play.
 - `judge` compares a run with its reference, using the data that `states` and `survey` collect after each step.
-  `history` decides which differences merely record past events.
+  `history` decides which differences are harmless because the field only records a past event.
 - `simulation` plays one run. `process` holds the controllers of that run, and `world` holds its cluster. `outside`
   intercepts calls to outside systems, and `logged` intercepts logged exceptions.
 - `scenario` and `coverage` define the data types.

@@ -56,7 +56,8 @@ def assert_converges(
     as without faults, and must not destroy anything along the way.
 
     The function prints and returns a summary of what was covered. It issues a `ConvergenceWarning` for children that
-    never appeared or never became ready, and for differences that may be legitimate records of past events.
+    never appeared or never became ready. It also warns about fields that differ between runs, but that may legitimately
+    record past events, such as ``status.lastUpgrade``.
 
     The ``localcluster`` extra must be installed. While the check runs, `time.time` and `datetime.now` return simulated
     time in the whole process.
@@ -71,7 +72,7 @@ def assert_converges(
     ['spec.color']
 
     :param setup: a function that adds the controllers to a manager. After each simulated crash, this function and the
-        lifespans that it adds run again. Tasks and other runnables are not started.
+        lifespans (startup and shutdown hooks) that it adds run again. Tasks and other runnables are not started.
     :param scenario: either a valid example object, as a dict or a model, or a list of steps. A step is a function that
         receives a client and changes the cluster, or a `timedelta` that advances the clock.
     :param objects: the objects that the cluster contains at the start, as for `FakeClient`. If `scenario` is an example
@@ -86,20 +87,22 @@ def assert_converges(
         function raises an exception or returns a false value other than None.
     :param external: a function that returns the state of a system outside the cluster as plain data. This state is
         checked in the same way as the state of the cluster.
-    :param reset: a function that is called before each run to put the outside system back into its initial state.
-    :param services: objects, classes or modules through which the controllers reach outside systems. Faults are
-        injected into calls of their public functions as they are into writes: the controller gets a ConnectionError
-        before the function has run, or a TimeoutError after it has run.
-    :param lifespans: replacement values for lifespans. A lifespan that is listed here does not run, and the controllers
-        get the given value instead.
+    :param reset: a function that puts the system outside the cluster back into its initial state. It is called before
+        each run, that is, each time that the steps are played.
+    :param services: objects, classes or modules through which the controllers reach systems outside the cluster. The
+        check injects faults into the calls of their public functions, just as it does into API writes. The controller
+        then gets a ConnectionError before the function has run, or a TimeoutError after it has run.
+    :param lifespans: replacement values for the manager's lifespans (its startup and shutdown hooks). A lifespan that
+        is listed here does not run, and the controllers get the given value in place of the lifespan's own value.
     :param ignore: kinds and fields that may differ between runs or remain after a deletion, such as
         "App.status.restarts". The wildcard ``*`` matches anything.
     :param skip: faults and checks to leave out, by the names that a failure report uses, such as
         ``"delete-child:*:Pod/*"`` or ``"edit:spec.version"``.
     :param quiet: the controllers count as converged when nothing has changed for this many simulated seconds. The check
         does not wait for timers that are due later.
-    :param budget: the total number of writes and reconciles after which no new run is started. A budget of 1000 takes
-        one or two seconds. The budget is not measured in seconds, so that every machine plays the same runs.
+    :param budget: a limit on the total number of writes and reconciles. Once the limit is reached, no new run is
+        started. A budget of 1000 takes one or two seconds. The budget is a count rather than a time limit, so that fast
+        and slow machines play the same runs.
     :param combinations: the number of additional runs, each with several faults that Hypothesis chooses. Hypothesis
         must be installed to use this option.
     :param replay: the identifier of a run, copied from a failure report. Only this run is checked, and only this run
@@ -201,7 +204,7 @@ def _example_and_schema(example: object, manager: Manager) -> tuple[dict[str, An
 def _inputs(objects: Sequence[object], example: Json, manager: Manager) -> Iterator[tuple[Json, Json]]:
     """Yield the initial objects that the check may edit and delete, each with its schema.
 
-    All CRDs are left out, as are namespaces that are in use, because deleting them would delete other objects too.
+    Namespaces that are in use and all CRDs are left out, because deleting them would delete other objects too.
     """
     manifests = [*map(to_json, objects)]
     namespaces = {obj["metadata"].get("namespace") for obj in (example, *manifests)}

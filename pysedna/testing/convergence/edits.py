@@ -85,7 +85,8 @@ def _parts(field: EditedField) -> Iterator[EditedField]:
 def changes(field: EditedField, texts: Sequence[str] = ()) -> list[list[Any]]:
     """Return the ways to change a field, such as increasing it or removing it.
 
-    Each way is a list of alternative values. The caller only needs the first alternative that is accepted.
+    Each way is a list of alternative values for the field. The caller only needs the first value that the API server
+    and the controller accept.
 
     :param texts: if given, new string values are taken only from this list.
     """
@@ -102,7 +103,8 @@ def _changes(schema: Json, value: Any, name: str, texts: Sequence[str]) -> list[
     if isinstance(value, bool):
         return [[not value]]
     if isinstance(value, int | float):
-        lowest = schema.get("minimum", 1 if value > 0 else 0)  # 0 often makes no sense, unless it is the stated minimum
+        # A value of 0 often makes no sense. Unless the schema states a minimum, do not lower a positive value below 1.
+        lowest = schema.get("minimum", 1 if value > 0 else 0)
         nearby = dict.fromkeys([value + 1, value - 1, *([0] if lowest == 0 else [])])
         return [_valid(schema, [each]) for each in nearby if each != value and each >= min(lowest, value)]
     if isinstance(value, str):
@@ -131,7 +133,7 @@ def _siblings(item: Any) -> Iterator[Any]:
 
 
 def _samples(schema: Json, name: str, texts: Sequence[str] = (), taken: Sequence[str] = ()) -> list[Any]:
-    """Return a few small values for a schema. For a map, the keys in `taken` already exist and are not used."""
+    """Return a few small values that match a schema. If the schema describes a map, avoid the keys in `taken`."""
     if "enum" in schema:
         return [each for each in schema["enum"] if each is not None]
     if "properties" in schema:

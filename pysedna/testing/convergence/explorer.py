@@ -39,8 +39,8 @@ _BLOCKED_ROLLBACK_ADVICE = 'If users are expected to delete the pod by hand, pas
 class Case(NamedTuple):
     """A generated scenario, and the states that its steps should lead to.
 
-    `equivalents` has one entry per step: an object whose direct creation should lead to the same state as the step, or
-    None if the step is not checked in this way.
+    `equivalents` has one entry per step. Each entry is an object, and the state after the step must equal the state
+    that results from creating this object in a fresh cluster. An entry is None if its step is not checked in this way.
     """
 
     scenario: Scenario
@@ -70,8 +70,9 @@ class Explorer:
     def cases(self) -> Iterator[Case]:
         """Yield the "life" scenario, and then scenarios that edit fields, until half of the budget is spent.
 
-        The "life" scenario creates the example, deletes it, and creates it again. Each field is edited twice: in the
-        example itself, and in a copy with all optional fields set, because some fields only matter in combination.
+        The "life" scenario creates the example, deletes it, and creates it again. Each field is edited twice: once in
+        the example itself, and once in a copy of the example that has all optional fields set. The second edit is
+        needed because some fields only have an effect together with other fields.
         """
         example = self._example
         steps = [self._create(example), _delete("delete", example), self._create(example)]
@@ -91,7 +92,11 @@ class Explorer:
             yield from self._edit(full, field) if not field.missing else ()
 
     def check(self, case: Case) -> Reference | None:
-        """Play a case without faults and check the result. Return None if the server rejects one of its edits."""
+        """Play the scenario of `case` without faults, and check the result.
+
+        Return the run, so that runs with faults can be compared with it. Return None if the API server rejects one of
+        the scenario's edits.
+        """
         search, run = self._search, self._search.play(case.scenario)
         # The server rejects an edit if, for example, the field is immutable.
         if run.has_failed_step and case.scenario.name.startswith("edit:"):
@@ -100,8 +105,10 @@ class Explorer:
             return None
         reference = search.accept(run)
         if case.scenario.name == "life":
-            search.calibrate(reference)  # calibrate right away, to find out whether runs are repeatable at all
-            # Fields of other objects that still differ after the example is deleted may record past events.
+            # Repeat the first scenario right away, to find out early whether two runs without faults agree at all.
+            search.calibrate(reference)
+            # Compare the state before the example was created with the state after it was deleted. A field that differs
+            # may record past events. Add such fields to `search.records`, which excludes them from later comparisons.
             start, _, deleted = run.step_records[:3]
             history.without_records(start, deleted, search.records, earlier=start)
         for error in () if run.step_records[1].errors else run.step_records[-1].errors:
@@ -119,8 +126,8 @@ class Explorer:
             for pod, unschedulable in step_record.blocking.items():
                 if unschedulable:
                     raise report(run, Problem(step, _BLOCKED_ROLLBACK.format(pod)), _BLOCKED_ROLLBACK_ADVICE)
-                # The pod is blocked for another reason, such as a wrong image. Only warn, because a failure here would
-                # affect nearly every controller that creates a StatefulSet.
+                # The pod blocks the StatefulSet's rollout for a reason other than scheduling, such as a wrong image.
+                # Only warn, because nearly every controller that creates a StatefulSet would fail this check.
                 search.warnings.setdefault("rollback", f"{_BLOCKED_ROLLBACK.format(pod)} {_BLOCKED_ROLLBACK_ADVICE}")
                 return reference
             optional = set(step_record.kept)
@@ -168,7 +175,10 @@ class Explorer:
             coverage.fields_left_out.append(name)
 
     def _references(self, field: edits.EditedField) -> list[Any]:
-        """Return field values that refer to an input by name, for controllers that reject a made-up name."""
+        """Return values for `field` that contain the name of one of the initial objects, such as a Secret.
+
+        These values are needed for controllers that reject a reference to an object that does not exist.
+        """
         names = sorted({_key(obj).name for obj, _ in self._inputs} - edits.texts_in(field.current))
         ways = edits.changes(field, names) if names else []
         return [value for way in ways for value in way if edits.texts_in(value) & {*names}]
@@ -176,7 +186,11 @@ class Explorer:
     def _choose(
         self, base: Json, field: edits.EditedField, candidates: list[tuple[Any, Json]]
     ) -> tuple[Any, Json, ScenarioRun] | None:
-        """Return the first candidate that the controller accepts, or else the first that the API server accepts."""
+        """Choose the first of the edited objects in `candidates` that the controller accepts.
+
+        If the controller accepts none, choose the first object that the API server accepts. Return the field's value,
+        the chosen object, and the run that created the object. Return None if the API server rejects all candidates.
+        """
         rejected = None
         for value, edited in candidates:
             if (created := self._create_directly(edited, field.name)) is None:
@@ -211,10 +225,10 @@ class Explorer:
         return Case(replace(scenario, tolerated=_REJECTIONS), (None, None, base))
 
     def _with_option(self, full: Json, field: edits.EditedField, edited: Json | None) -> Json:
-        """Return `full` with `field` set to its value in `edited`.
+        """Return a copy of the object `full` in which `field` has the same value as in the object `edited`.
 
-        Return `full` unchanged if the field is already set there, if `edited` has no value for the field, or if the
-        combination is rejected.
+        Return `full` unchanged if it already has a value for the field, if `edited` has none, or if the API server or
+        the controller rejects the resulting object.
         """
         if (value := states.value_at(edited, field.path)) is None or states.value_at(full, field.path):
             return full
@@ -233,8 +247,9 @@ class Explorer:
         if not step_record.errors and len(step_record.unready) <= len(usual.unready):
             return
         reason = [*map(describe_exception, step_record.errors), *step_record.unready.values()][0]
-        # Most operators cannot handle very long names, and report this in the status. We only warn if the CRD promises
-        # that a name of this length works, or if the failure is something other than a rejection of the name.
+        # Most operators cannot handle very long names, and report this in the status. That alone is no reason to warn.
+        # Warn only if the CRD's maxLength allows a name of this length, or if the controller fails in some other way
+        # than by rejecting the name.
         allowed = TerminalError if limit else (TerminalError, InvalidError)
         is_rejected = all(isinstance(error, allowed) for error in step_record.errors)
         if is_rejected and (step_record.errors or not limit):
@@ -255,7 +270,7 @@ class Explorer:
         self._search.coverage.rejected.setdefault(field, reason[:_SHOWN])
 
     def _create_directly(self, obj: Json, field: str = "") -> Reference | None:
-        """Return the run that only creates `obj`, or None if the API server rejects the object."""
+        """Return a run whose only step creates `obj`, or None if the API server rejects the object."""
         if (text := json.dumps(obj, sort_keys=True)) not in self._created:
             self._counts[field] += 1
             name = f"edit:{field}:{self._counts[field]}" if field else "create"
@@ -268,10 +283,13 @@ class Explorer:
         assert created is not None
         return created.run
 
-    # Inputs
+    # Changes to the inputs, which are the initial objects other than the example
 
     def _change_inputs(self, base: Json, inputs: Sequence[tuple[Json, Json]], share: float) -> None:
-        """Play scenarios that create `base` and then delete or edit an input, until `share` of the budget is spent."""
+        """Play scenarios that create `base` and then delete or edit one of the initial objects in `inputs`.
+
+        :param share: a fraction of the budget. No further scenario is started once that much has been spent in total.
+        """
         search, coverage = self._search, self._search.coverage
         for name, change, undo, tolerated in _input_changes(inputs):
             if search.skips(f"edit:{name}"):
@@ -287,10 +305,10 @@ class Explorer:
                 coverage.fields += {name} - {*coverage.fields}
 
     def _check_input(self, reference: Reference, base: Json, change: Step) -> None:
-        """Fail if the controller only notices a changed input after a restart.
+        """Fail if the controller needs a restart to notice a change to an initial object, such as a Secret.
 
-        Other differences only cause warnings, because a controller may legitimately read an input just once, or keep
-        its children while an input is missing.
+        Other differences only cause warnings. A controller may legitimately read such an object just once, or keep its
+        children while the object is missing.
         """
         search, run = self._search, reference.run
         for step in (2, 3):
@@ -331,10 +349,12 @@ class Explorer:
 def _input_changes(
     inputs: Sequence[tuple[Json, Json]],
 ) -> Iterator[tuple[str, Step, Step, tuple[type[Exception], ...]]]:
-    """Yield a tuple for each change to an input: a name, a step, the reverse step, and the tolerated exceptions.
+    """Yield the possible deletions and edits of the initial objects in `inputs`.
 
-    Any exception is tolerated after deleting an input or editing an input without a schema. We cannot know whether the
-    input is allowed to be missing, or which values are valid without a schema.
+    Each item consists of a name, the step that makes the change, the step that reverts it, and the exception types that
+    the controller may raise. After a deletion, the controller may raise any exception, because we cannot know whether
+    the object is optional. The same applies after editing an object without a schema, because we cannot know which
+    values are valid.
     """
     for obj, _ in inputs:
         name = states.title(obj)

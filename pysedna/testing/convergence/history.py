@@ -1,8 +1,9 @@
 """Distinguishes fields that record past events, such as `status.lastUpgrade`, from fields that are out of date.
 
 This module calls a field that records past events a *record*. Controllers keep records in the status of custom objects,
-in labels and in annotations. If an edit should have changed such a field but did not, the field is out of date. Any
-other difference may be a record, but only the controller's author can know for sure. This module does no I/O.
+in labels and in annotations. Suppose that such a field has one value after an object is edited, and another value if
+the object is created with the new spec from the start. If the edit left the field unchanged, the field is out of date.
+Otherwise, the field may be a record, but only the controller's author can know for sure. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -28,7 +29,8 @@ def without_records(
     """Return the state of `actual`, with each field that records past events replaced by its value in `expected`.
 
     :param records: the fields that are already known to record past events.
-    :param earlier: the state before an edit. If it is given, newly detected fields are added to `records`.
+    :param earlier: the step before an edit. If it is given, further fields that seem to record past events are detected
+        and added to `records`.
     """
     desired, before = dict(expected.state or ()), dict((earlier and earlier.state) or ())
 

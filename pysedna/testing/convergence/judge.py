@@ -12,10 +12,12 @@ from typing import NamedTuple
 from pysedna.testing.convergence import history, states
 from pysedna.testing.convergence.scenario import ScenarioRun, StepRecord
 
-_CONTEXT = 8  # the number of trace lines that a report shows around a fault, and at both ends of a step
+# The number of log lines that a failure report shows around each fault, and at the start and the end of each step.
+_CONTEXT = 8
 # After these faults, a controller may legitimately have to replace objects.
 _DISTURBANCES = ("recreate", "delete-child", "edit-child")
-# These faults do not touch any pod, and do not hide a step from the controller.
+# These faults do not touch any pod, and the controller still sees the changes of every step. They therefore do not
+# excuse a pod that runs with an outdated ConfigMap or Secret.
 _SHORT_FAULTS = {"crash", "overtake", "rejected", "lost-response", "conflict"}
 
 
@@ -32,7 +34,7 @@ def problem_of(
     random: Collection[states.Place] = (),
     records: Collection[history.Path] = (),
 ) -> Problem | None:
-    """Return the first problem that `run` has in comparison with `reference`, or None if there is no problem.
+    """Return the first problem that `run` has in comparison with the fault-free run `reference`, or None.
 
     :param random: the locations of randomly generated values.
     :param records: the fields that record past events, and are not compared.
@@ -41,12 +43,13 @@ def problem_of(
     has_other_history = any(fault.extended or fault.name == "recreate" for fault in run.faults)
     for step, (step_record, expected) in enumerate(zip(run.step_records, reference.step_records, strict=False)):
         if step and run.step_records[step - 1].state is None and step_record.inputs != expected.inputs:
-            # The step made different changes because the fault delayed work that the step depends on. From here on,
-            # the two runs cannot be compared.
+            # The fault kept the controller from finishing the previous step, so this step found a different cluster and
+            # made different changes. From here on, the two runs cannot be compared.
             return None
         if step_record.state is None or expected.state is None:
             continue
-        # The simulation has already checked the orphaned children. It only remains to check that the owner is gone.
+        # If this step deleted an owner with the Orphan policy, the simulation has already checked that the children
+        # still exist. It only remains to check that the owner is gone.
         if step_record.is_orphaned:
             stuck = _terminating(step_record) - _terminating(expected)
             return Problem(step, f"the deletion of {min(stuck)} does not end") if stuck else None
@@ -83,7 +86,10 @@ def difference(expected: StepRecord, actual: StepRecord, optional: Collection[st
 
 
 def stale_pod(step_record: StepRecord, other: StepRecord) -> str | None:
-    """Describe a pod that runs with an outdated ConfigMap or Secret in `step_record` but not in `other`, if any."""
+    """Return a message about a pod whose ConfigMap or Secret has changed since the pod started, or None.
+
+    Only pods that have this problem in `step_record` but not in `other` are reported.
+    """
     for pod, source in sorted(step_record.stale - other.stale):
         return f"{pod} has started with an earlier content of {source}. A checksum in its template would restart it"
     return None
@@ -108,11 +114,13 @@ def _damage(run: ScenarioRun, reference: ScenarioRun, step: int, random: Collect
     mine, theirs = run.step_records[: step + 1], reference.step_records[: step + 1]
     present, usual = dict(theirs[-1].state or ()), _deletions(theirs)
     for name in _deletions(mine) - usual:
-        may_repeat = name in usual and name.startswith(("Pod/", "Job/"))  # a rollout may replace them twice
+        may_repeat = name in usual and name.startswith(("Pod/", "Job/"))  # a rollout may replace a pod or Job twice
         if name in present and not may_repeat:
             return f"{name} was deleted, unlike in the run without faults, and was created again without its data"
     if mine[-1].is_restored and run.scenario.external is not None:
-        return None  # the generated values may be IDs in the outside system that depend on the UID, which has changed
+        # A restore from a backup changes all UIDs. Generated values may then change too, because they may be IDs that
+        # a system outside the cluster derives from a UID.
+        return None
     random = [(name, path) for name, path in random if name in present]
     for name, path in _overwritten(mine, random) - _overwritten(theirs, random):
         return f"the generated value {'.'.join(map(str, path))} of {name} has changed, which it does not without faults"
@@ -124,10 +132,10 @@ def _deletions(step_records: Sequence[StepRecord]) -> Counter[str]:
 
 
 def _deleted_in(step_record: StepRecord) -> list[str]:
-    """Return the titles of the objects that a controller deleted in a step, with one entry per deletion.
+    """Return the objects that a controller deleted in a step, as "Kind/namespace/name", with one entry per deletion.
 
-    An object that is gone after the step is listed only once, because a delayed write may have recreated the object
-    and forced the controller to delete it again.
+    An object that no longer exists after the step is listed only once, even if it was deleted several times. A delayed
+    write may have recreated such an object, and forced the controller to delete it again.
     """
     gone = {*step_record.deleted} - dict(step_record.state or ()).keys()
     return [*gone, *(name for name in step_record.deleted if name not in gone)]

@@ -14,7 +14,8 @@ def intercepted(note: Callable[[BaseException, str], None], *, silent: bool) -> 
     """Call `note` for each exception that is logged as a warning or an error, even if logging is disabled.
 
     :param note: receives the exception and the name of the logger.
-    :param silent: drop all log records, so that the errors of hundreds of runs do not bury the report.
+    :param silent: whether to drop all log records. Otherwise, the errors that are logged in hundreds of runs would make
+        the failure report hard to find.
     """
     is_enabled, handle = logging.Logger.isEnabledFor, logging.Logger.handle
 

@@ -1,6 +1,7 @@
 """Simulates the controller's process from its start until it crashes or the run ends.
 
-The simulation uses the production manager, informers and controllers, but steps them instead of starting their threads.
+The simulation uses the production manager, informers and controllers. Instead of starting their threads, it calls them
+to do one piece of work at a time.
 """
 
 from __future__ import annotations
@@ -48,7 +49,10 @@ class Connection:
         self.expiries: Counter[str] = Counter()
         """How often the watches of each kind have expired. An expired watch loses its undelivered events."""
         self.fatal: Crash | Violation | None = None
-        """The exception that ended the process. Every later request raises it again, in case the code caught it."""
+        """The exception that ended the process.
+
+        Every later request raises the exception again, in case the controller's code caught it the first time.
+        """
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._server, name)
@@ -91,7 +95,10 @@ class _PolledStream(WatchStream):
 
 
 class Process:
-    """A manager on which the `setup` of a scenario has run, with synced caches. Close it after use."""
+    """One simulated controller process: a manager that `scenario.setup` has configured, and whose caches are synced.
+
+    Close the process after use.
+    """
 
     def __init__(
         self, scenario: Scenario, connection: Connection, clock: Clock, run_all: RunAll, name: str = "test"
@@ -101,7 +108,7 @@ class Process:
         """The exception that the last reconcile raised, by controller name and key."""
         self._delivered: object = None
         client = Client(cast(Backend, connection), compress=False)
-        # Disable resyncs, because a resync would make up for a missing watch and so hide the bug.
+        # Disable resyncs. If the controller lacked a watch, a resync would still trigger a reconcile and hide that bug.
         self._manager = Manager(scenario.accesses.observe(client), name=name, http=None, clock=clock, resync=0)
         scenario.setup(self._manager)
         self._manager.runtime.use_stand_ins(scenario.lifespans)
@@ -110,7 +117,8 @@ class Process:
         self._deliver()
         self._stack = ExitStack()
         # Normally, the controller inspects the pods of an unready workload to explain the Ready condition. Disable this
-        # inspection, because it repeats periodically like a resync, and its result depends on the timing of a run.
+        # inspection with `finds_causes=False`. It repeats periodically, so it could hide a missing watch as a resync
+        # does. Its result also depends on timing.
         self._workers = {
             controller: self._stack.enter_context(Driver(controller).stepping(run_all, finds_causes=False))
             for controller in self.controllers
@@ -122,7 +130,10 @@ class Process:
             informer.step()
 
     def take(self) -> tuple[Controller, ObjectKey] | None:
-        """Deliver all events, and return a controller and a key that is ready, if any. The controllers take turns."""
+        """Deliver all watch events, and return a controller together with the next key from its work queue.
+
+        The controllers take turns. Return None if no work queue has a key that is ready.
+        """
         if self._delivered != (available := (self.connection.store.version, {**self.connection.lag})):
             self._delivered = available
             self._deliver()
@@ -159,16 +170,16 @@ class Process:
         return min((controller.queue.next_due() for controller in self.controllers), default=math.inf)
 
     def close(self) -> None:
-        """Exit the lifespans, and stop the threads of async controllers."""
-        with suppress(Crash):  # a lifespan cannot send requests after a crash
+        """Run the shutdown code of the manager's lifespans, and stop the threads of async controllers."""
+        with suppress(Crash):  # after a simulated crash, any request by the shutdown code raises Crash again
             self._stack.close()
 
 
 def user_line(controller: Controller | None, error: BaseException | None = None) -> str:
     """Return the location of the line in the user's code that is running, or that raised `error`.
 
-    The result also names the calling line, because many controllers send all their writes through one function. If no
-    user code is on the stack, the result is the first line of the reconcile function.
+    The result also names the caller of that line, because many controllers send all their writes through one helper
+    function. If no user code is on the stack, the result is the first line of the reconcile function.
     """
     lines = []
     running = chain(traceback.walk_stack(inspect.currentframe()), awaiting_stack.get() or ())

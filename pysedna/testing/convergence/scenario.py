@@ -44,8 +44,9 @@ Step = Callable[["FakeClient"], object]
 class Fault(NamedTuple):
     """A fault that is injected during one step.
 
-    Depending on the fault, `target` is the number of a write or move within the step, a kind, or an object's title.
-    If `extended` is true, the fault also lasts through the next step.
+    Depending on the fault, `target` is a kind, an object as "Kind/namespace/name", or a number. A number identifies
+    either a write within the step, or a move (one round of changes by the cluster's own controllers). If `extended` is
+    true, the fault also lasts through the next step.
     """
 
     name: str
@@ -88,7 +89,10 @@ class Scenario:
     quiet: float = 0.0
     lifespans: Values | None = None
     name: str = ""
-    """Only generated scenarios have a name. Their runs end early, once they have converged after the last fault."""
+    """The name of a scenario that was generated from an example object, or "" if the user wrote the steps.
+
+    A run of a generated scenario skips its remaining steps once the controllers have converged after the last fault.
+    """
     idles: bool = False
     """Whether the clock advances by `quiet` seconds between the steps."""
     tolerated: tuple[type[Exception], ...] = ()
@@ -99,20 +103,23 @@ class Scenario:
 
 @dataclass
 class StepRecord:
-    """What happened during one step. Step 0 is the start of the controller. Objects are identified by their titles."""
+    """What happened during one step of a scenario. Step 0 is the start of the controller.
+
+    The fields identify objects by strings of the form "Kind/namespace/name".
+    """
 
     title: str
     lines: list[str] = field(default_factory=list)
     inputs: list[str] = field(default_factory=list)
-    """The changes that the step itself made."""
+    """The changes that the step function itself made, as opposed to the controllers' reactions."""
     trace: set[str] = field(default_factory=set)
-    """The controllers' writes, and the creations and deletions by the cluster's own controllers."""
+    """The step's own changes, the tested controllers' writes, and the creations and deletions by the cluster itself."""
     versions: list[Json] = field(default_factory=list)
     deleted: list[str] = field(default_factory=list)
     """The objects that a controller deleted during the step."""
     is_restored: bool = False
     is_orphaned: bool = False
-    """Whether the "orphan" fault was injected in this step. The run then ends after this step, as after a restore."""
+    """Whether the "orphan" fault was injected in this step. If this or `is_restored` is true, no further step runs."""
 
     state: State | None = None
     """The state after the step, or None if the next step began before the controllers had converged.
@@ -123,7 +130,7 @@ class StepRecord:
     kept: set[str] = field(default_factory=set)
     """The objects that are meant to remain even when they are no longer needed."""
     shared: set[str] = field(default_factory=set)
-    """Objects that a controller left behind after the last deletion, and that do not seem to belong to one owner."""
+    """The ownerless objects that remain after the last reconciled object was deleted, and that seem to be shared."""
     written_once: set[str] = field(default_factory=set)
     ready: set[str] = field(default_factory=set)
     unready: dict[str, str] = field(default_factory=dict)
@@ -147,17 +154,21 @@ class Raised(NamedTuple):
 
 @dataclass
 class ScenarioRun:
-    """The record of one run. If `violation` is set, the violation ended the run during its last recorded step."""
+    """The record of one run of a scenario.
+
+    If `violation` is set, the run failed a check and ended during the last step in `step_records`.
+    """
 
     scenario: Scenario
     faults: Sequence[Fault]
     external: State
-    """The state of the outside system before the run."""
+    """The state of the system outside the cluster, such as a cloud API, before the run."""
     step_records: list[StepRecord] = field(default_factory=list)
     possible: dict[Fault, str] = field(default_factory=dict)
     """Every fault that could have been injected, mapped to a description of the place where it would occur.
 
-    The same place has the same description in all steps and scenarios.
+    An example of a place is a write together with the line of code that sends it. The same place has the same
+    description in all steps and scenarios.
     """
     violation: Violation | None = None
     exceptions: dict[str, Raised] = field(default_factory=dict)
@@ -165,8 +176,8 @@ class ScenarioRun:
     has_failed_step: bool = False
     used_random: bool = False
     cost: int = 0
-    """The number of object changes and reconciles, which is charged against the budget."""
+    """The number of object changes and reconciles in this run. It counts toward the `budget` of `assert_converges`."""
 
 
 class Violation(BaseException):
-    """Ends a run that has broken a rule. It is not an `Exception`, so that the controller does not catch it."""
+    """Ends a run that has failed a check. It is not an `Exception`, so that the controller does not catch it."""

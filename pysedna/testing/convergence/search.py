@@ -17,16 +17,20 @@ from pysedna.testing.convergence.simulation import play
 
 _COMBINED_FAULTS = 4
 _DELETIONS = ("orphan", "foreground")
-# To save runs, these two faults are not repeated in every context (see `_context`). They begin in the same way as the
-# faults "rejected" and "crash", which are already played in every context.
+# Most faults are injected into the same write again in each step that has a different set of writes; see `_context`.
+# To save runs, these two faults are repeated less often. To the controller, they look like the faults "rejected" and
+# "crash" at first, and those faults are already injected in every such step.
 _LATE_WRITES = ("late-write", "old-leader")
-# If the controller uses `random`, the run without faults is repeated this often to find the values that vary. The
+# If the controller uses `random`, the run without faults is repeated this many times to find the values that vary. The
 # number is high enough to detect even a random choice between two values.
 _RANDOM_RUNS = 12
 
 
 class Reference:
-    """A run without faults. After calibration, its states contain wildcards for the values that vary by chance."""
+    """A run without faults, with which the runs with faults are compared.
+
+    In the run's recorded states, `Search.calibrate` replaces the values that vary by chance with wildcards.
+    """
 
     def __init__(self, run: ScenarioRun) -> None:
         self.run = run
@@ -48,14 +52,17 @@ class Search:
         self.coverage = Coverage()
         self.budget, self.spent = budget, 0
         self.warnings: dict[str, str] = {}
-        """The warnings to issue, keyed by their subject so that each subject is reported only once."""
+        """The warnings to issue, keyed by the field, check or line of code concerned, so that none is repeated."""
         self.records: set[history.Path] = set()
         """The fields that seem to record past events, and are therefore not compared."""
         self.references: list[Reference] = []
         self._skip = skip
 
     def skips(self, name: str) -> bool:
-        """Return whether a pattern in `skip` matches the name of a check, fault or edit, or a prefix of the name."""
+        """Return whether the user has asked to skip the check, fault or edit with this name.
+
+        A pattern in `skip` must match either the whole name, or the part of the name before a colon or a dot.
+        """
         return any(fnmatchcase(name, text + rest) for text in self._skip for rest in ("", ":*", ".*"))
 
     def play(self, scenario: Scenario, faults: Sequence[Fault] = (), **options: Any) -> ScenarioRun:
@@ -77,14 +84,14 @@ class Search:
         return run
 
     def accept(self, run: ScenarioRun) -> Reference:
-        """Check that a run without faults has broken no rule, and return the run as a reference."""
+        """Raise AssertionError if a run without faults has failed. Otherwise, keep the run for later comparisons."""
         if problem := problem_of(run, run):
             raise report(run, problem)
         self.references.append(reference := Reference(run))
         return reference
 
     def calibrate(self, reference: Reference) -> None:
-        """Repeat the reference run with other times, UIDs and random seeds, to learn which values vary by chance."""
+        """Repeat a run without faults to learn which values vary by chance, using other times, UIDs and seeds."""
         if reference.is_calibrated:
             return
         reference.is_calibrated = True
@@ -108,7 +115,7 @@ class Search:
             _generalize(run, used)
 
     def judge(self, run: ScenarioRun, reference: Reference) -> AssertionError | None:
-        """Compare a run with faults to its reference. Return the failure, or None if the run passes."""
+        """Compare a faulty run with the fault-free `reference`. Return the failure, or None if the run passes."""
         self.calibrate(reference)
         self.coverage.faults.update(fault.name for fault in run.faults[:1])
         problem = problem_of(run, reference.run, reference.random, self.records)
@@ -117,7 +124,8 @@ class Search:
     def inject_faults(self, references: Sequence[Reference], *, repeats: bool) -> None:
         """Play one run for each possible fault, until the budget is spent.
 
-        :param repeats: also inject a fault that was already injected at the same place in a step with the same writes.
+        :param repeats: whether to also play faults that are probably redundant. A fault is redundant if it was already
+            injected at the same place, in another step in which the controller made the same writes.
         """
         plan = [entry for entry in self._ranked(references) if repeats or entry[0] < math.inf]
         for number, (rank, reference, fault) in enumerate(plan):
@@ -137,8 +145,8 @@ class Search:
     def _follow_ups(self, run: ScenarioRun) -> Iterator[list[Fault]]:
         """Yield lists of further faults to combine with the single fault of `run`.
 
-        The first fault creates a situation that the run without faults never reaches, so that situation would
-        otherwise never be tested with faults.
+        The first fault creates a situation that the run without faults never reaches, such as a missing child. Only a
+        second fault can test how the controller copes with faults in that situation.
         """
         (first,) = run.faults
         possible = [each for each in run.possible if each.step == first.step and not each.extended]
@@ -149,8 +157,9 @@ class Search:
             relist = [Fault("relist", first.step, owner)]
             yield from [relist, [*relist, *lags]] if lags else [relist]
         elif first.name == "delete-child":
-            # Delay two writes: the write that recreates the child, and the status write that reports this failure. If
-            # the retry does not write the status, the server later accepts the outdated failure report.
+            # A user has deleted a child. Let two consecutive writes time out and arrive late: the write that recreates
+            # the child, and the status write that reports the first timeout. If the next reconcile succeeds without
+            # writing the status, the late status write is accepted and leaves an outdated error in the status.
             later = [each for each in possible[possible.index(first) :] if each.name == "late-write"]
             for write in later[:1]:
                 yield [write, write._replace(target=str(int(write.target) + 1))]
@@ -158,9 +167,10 @@ class Search:
     def _ranked(self, references: Sequence[Reference]) -> list[tuple[float, Reference, Fault]]:
         """Return all possible faults with their ranks, in the order in which they should be played.
 
-        The context of a fault is the set of writes in the affected steps; see `_context`. Each fault is played once at
-        every place before it is repeated at the same place in another context. A fault that repeats both the place and
-        the context has an infinite rank.
+        The *place* of a fault is where it occurs, such as a particular write in the controller's code. Its *context*
+        is the set of writes in the affected steps; see `_context`. Each fault is played once at every place before it
+        is repeated in another context. If the same fault is already planned with the same place and context, its rank
+        is infinite.
         """
         contexts: defaultdict[object, set[object]] = defaultdict(set)
         ranked = []
@@ -213,7 +223,8 @@ def _context(fault: Fault, run: ScenarioRun, *, exact: bool) -> object:
     With `exact`, the value consists of the writes in the steps that the fault affects. Otherwise, the value only says
     whether the last affected step deletes an object.
     """
-    # One "lag" per kind is enough, because "relist" is played in every context and keeps the cache equally stale.
+    # Give all "lag" faults the same context, so that they are not repeated in other steps. That is enough, because the
+    # "relist" fault also makes the cache stale, and is played in every context.
     if fault.name == "lag":
         return None
     step_records = run.step_records[fault.step : fault.step + 1 + (fault.extended or fault.name == "old-leader")]
@@ -224,7 +235,8 @@ def _context(fault: Fault, run: ScenarioRun, *, exact: bool) -> object:
 
 def _has_effect(fault: Fault, run: ScenarioRun) -> bool:
     step_record = run.step_records[fault.step]
-    # These propagation policies keep the object for a moment, so a step that also recreates the object would fail.
+    # With the Orphan or Foreground policy, a deleted object still exists for a moment. A step that also recreates the
+    # object would fail, so these policies are only tried in steps that do nothing but delete.
     if fault.name in _DELETIONS:
         return all(line.startswith("delete ") for line in step_record.inputs)
     # A cache cannot lag if nothing of its kind changes.
@@ -232,7 +244,7 @@ def _has_effect(fault: Fault, run: ScenarioRun) -> bool:
 
 
 def _generalize(reference: ScenarioRun, second: ScenarioRun) -> None:
-    """Put wildcards into the states of `reference` wherever `second` has different values.
+    """Replace each value in the states of `reference` with a wildcard if the run `second` has a different value.
 
     :raises AssertionError: if the runs differ in more than field values.
     """

@@ -40,12 +40,14 @@ from pysedna.testing.convergence.world import Record, SimulatedClock, World
 from pysedna.testing.fake.client import FakeClient
 
 _EPOCH = 1_767_225_600  # 2026-01-01, the creation time of a fake client's initial objects
-_SHIFT = 3661  # seconds by which a shifted run starts later, so that the hour, the minute and the second all differ
+# The number of seconds by which a run with `shifted=True` starts later. The hour, minute and second all change.
+_SHIFT = 3661
 _LAG_SECONDS = 2.0
-# A lagging cache catches up after this many reconciles of one key. A reconcile loop that ends then is not a failure.
+# A lagging cache catches up after this many reconciles of one key. A controller that keeps reconciling only while its
+# cache is stale therefore does not fail the check.
 _LAG_RECONCILES = 5
 _TICK = 0.001  # the simulated duration of a reconcile, in seconds
-_RECONCILES_PER_KEY = 200  # more reconciles of one key within one step count as a reconcile loop
+_RECONCILES_PER_KEY = 200  # if one key is reconciled more often than this in one step, the controller does not converge
 _RECONCILES = 5000
 _MOVE_SECONDS = 1.0
 _MOVES = 500  # the maximum number of rounds of changes by the cluster's own controllers in one step
@@ -91,9 +93,10 @@ def play(
 ) -> ScenarioRun:
     """Play the steps of a scenario with the given faults, and return the record of the run.
 
-    :param shifted: use different times, UIDs, resource versions and generated names than a normal run.
-    :param used: first play the steps once and delete their objects, so that the outside system has been used before.
-    :param silent: suppress all log messages.
+    :param shifted: whether to use different times, UIDs, resource versions and generated names than a normal run.
+    :param used: whether to play the steps once beforehand and delete their objects. The actual run then starts with a
+        fresh cluster, but with systems outside the cluster that have been used before.
+    :param silent: whether to suppress all log messages.
     """
     with time_machine.travel(_EPOCH + _SHIFT * shifted, tick=False) as traveller, ExitStack() as stack:
         stack.callback(random.setstate, random.getstate())
@@ -122,10 +125,11 @@ class _Simulation:
         if shifted:
             self._world.shift_counters()
         self._step = self._writes = self._moves = 0
-        self._place = ""  # a description of the last write or move
+        self._place = ""  # a description of the last write, or of the last changes by the cluster's own controllers
         self._alone = False  # whether the process crashes after its next write; see `_run_wave`
         self._controller: Controller | None = None  # the controller that is currently reconciling
-        self._heading = ""  # the trace heading of the current reconcile, held back until the reconcile adds a line
+        # The heading for the current reconcile in the failure report. It is left out if the reconcile does nothing.
+        self._heading = ""
         # The delayed writes, each with the number of the step after which it reaches the server.
         self._late: list[tuple[int, Controller | None, Request]] = []
         self._expiring: list[str] = []  # the kinds whose lagging caches will catch up by listing again
@@ -182,7 +186,7 @@ class _Simulation:
         return happens
 
     def _extents(self) -> tuple[bool, ...]:
-        """Return the possible values of `Fault.extended`."""
+        """Return the possible values of `Fault.extended`. A fault can only last through the next step if one exists."""
         return (False, True) if self._step < len(self._scenario.steps) else (False,)
 
     # Steps
@@ -207,7 +211,7 @@ class _Simulation:
                     step(world.client)
         except (KeyboardInterrupt, SystemExit):
             raise
-        except BaseException as error:  # that of pytest.fail is not an Exception
+        except BaseException as error:  # the exception that pytest.fail raises is not a subclass of Exception
             step_record.inputs.append("fail")
             self._run.has_failed_step = True
             raise Violation(f"the step raised {describe_exception(error)}") from error
@@ -220,9 +224,10 @@ class _Simulation:
             self._run_without_overlap()
         else:
             self._work(_LAG_SECONDS)
-        # In two cases, this step must wait until the controller has handled the previous step. A step that reacts to
-        # the controller needs the controller's output. A step whose spec is rejected leaves the previous step's
-        # children in place. In both cases, drop the faults that would extend from the previous step into this step.
+        # An extended fault keeps the controller from finishing the previous step before this step begins. Such a fault
+        # must not be injected if this step depends on the previous step's result. That happens in two cases:
+        # - This step reacts to the controller, for example by changing an object that the controller created.
+        # - The controller rejects this step's spec, so the children from the previous step are expected to remain.
         if world.reactions > reactions or (self._process.errors and not self._run.faults):
             for fault in [fault for fault in self._run.possible if fault.extended and fault.step == self._step - 1]:
                 del self._run.possible[fault]
@@ -230,15 +235,18 @@ class _Simulation:
     def _idle_time(self) -> float:
         """Return how many seconds to let pass before a step.
 
-        The result is 0 if a timer could fire. This run is compared with a run that only creates the object, and the
-        timer would not have fired in that run.
+        The result is 0 if one of the controller's timers could fire during the pauses. This run is compared with a run
+        that only creates the object and has no pauses, so a timer that fired would make the two states differ.
         """
         scenario, is_at_rest = self._scenario, self._run.step_records[-2].state is not None
         has_timer = self._process.next_due() < self._clock.now() + scenario.quiet * (len(scenario.steps) + 1)
         return scenario.quiet if scenario.idles and self._step > 1 and is_at_rest and not has_timer else 0.0
 
     def _call_as_user(self, call: Callable[..., bytes], request: Request, timeout: float | None) -> bytes:
-        """Serve a request from a step. A fault may set the propagation policy when a reconciled object is deleted."""
+        """Serve an API request that a step sends.
+
+        If the request deletes a reconciled object, the "orphan" or "foreground" fault may set its propagation policy.
+        """
         # Namespaces are excluded, because their content is deleted regardless of the propagation policy.
         for owner in self._primaries() if request.verb == "delete" and request.info.kind != "Namespace" else ():
             if (owner.obj["kind"], owner.key) != (request.info.kind, request.key):
@@ -250,13 +258,16 @@ class _Simulation:
                     self._run.step_records[-1].is_orphaned = policy == "Orphan"
             if options.get("propagationPolicy") == "Orphan":
                 for child in self._world.children(owner):
-                    child.owned = True  # do not report the child as a leftover, even if it never had an owner reference
+                    child.owned = True  # keep `_check_leftovers` from reporting a child that has no owner reference
                     self._orphans.append(child)
             request = replace(request, body=json.dumps(options).encode())
         return call(request, timeout)
 
     def _disconnect(self) -> bool:
-        """Inject the faults that hide a step from the controller. Return whether they also hide the next step."""
+        """Inject the faults that keep the controller from seeing this step's changes: "down", "relist" and "lag".
+
+        Return whether the injected fault also lasts through the next step.
+        """
         kinds = sorted({cache.kind.kind for controller in self._process.controllers for cache in controller.caches})
         lasts = False
         for extended in self._extents():
@@ -279,7 +290,8 @@ class _Simulation:
         finally:
             self._may_overlap = False
         self._check_foreign_conditions()
-        # A controller that rejects the current spec cannot restore the children that the previous spec asked for.
+        # Inject the faults that delete or edit objects only if the controller accepts the current spec. A controller
+        # that rejects the spec cannot restore the children that it created for an earlier spec.
         if not self._process.errors:
             self._disturb_objects()
         while self._late and self._late[0][0] <= self._step:
@@ -289,8 +301,8 @@ class _Simulation:
                 written = json.loads(self._send(request, controller)).get("metadata", {})
                 uid = written.get("annotations", {}).get(OWNER_UID)
                 # The delayed write may have created a child whose owner is gone. Only the process that sent the write
-                # can tell such a child from one that was restored from a backup. If that process has been restarted,
-                # the user has to delete the child.
+                # knows that this child is safe to delete. To a restarted process, the child looks as if it had been
+                # restored from a backup. After a restart, we therefore delete the child as a user would have to.
                 if uid and uid not in self._world.records and controller not in self._process.controllers:
                     self._delete_kept_children(uid)
             self._settle()
@@ -301,14 +313,16 @@ class _Simulation:
         if not step_record.is_orphaned:
             self._check_leftovers(state)
         step_record.state, step_record.errors = state, [*self._process.errors.values()]
-        # If the server rejected a write as invalid, treat a generated spec as bad even if the reconcile raised nothing.
+        # The first step may have created an object with generated field values. If the server rejected the controller's
+        # last write as invalid, count that object's spec as rejected, even if the reconcile raised no exception.
         if self._step == 1 and self._scenario.tolerated:
             step_record.errors += self._invalid
         survey.complete(step_record, self._world, self._scenario.ignore)
 
     def _disturb_objects(self) -> None:
         world = self._world
-        # Do not recreate objects if a step has reacted to the controller, because that step would not be repeated.
+        # Skip the "recreate" fault if a step has reacted to the controller, for example by writing a child's status.
+        # That step would not be repeated for the recreated object, so the state would differ.
         for record in () if world.reactions else self._primaries():
             held = "deletionTimestamp" in record.metadata or record.manifest["metadata"].get("finalizers")
             if (
@@ -343,7 +357,10 @@ class _Simulation:
             self._trace_line(f"the cluster cleans up {states.title(record.obj)}")
 
     def _move(self) -> bool:
-        """Let the cluster and the `others` make one round of changes. Return whether anything has changed."""
+        """Let the cluster's own controllers and the user's `others` functions make one round of changes.
+
+        Return whether anything has changed.
+        """
         world, step_record, version = self._world, self._run.step_records[-1], self._store.version
         moves = world.next_moves()
         if moves and self._may_overlap and self._inject("overlap", self._moves + 1, extended=True, place=self._place):
@@ -418,7 +435,7 @@ class _Simulation:
     def _settle(self) -> None:
         self._work(self._scenario.quiet)
         while lag := self._process.connection.lag:
-            if self._expiring:  # relist first, so that the other caches can still lag behind the relisted cache
+            if self._expiring:  # let expired watches list again first, while the other caches are still stale
                 kind = self._expiring.pop(0)
                 self._trace_line(f"the watch of {kind} expires, and its cache lists again")
                 self._process.connection.expiries[kind] += 1
@@ -473,7 +490,7 @@ class _Simulation:
             self._restart()
 
     def _delete_kept_children(self, owner_uid: str) -> None:
-        """Act as the user, and delete the children that `apply_children` kept because deleting them might be unsafe."""
+        """Act as a user, and delete the children of a deleted owner that `apply_children` has kept as a precaution."""
         for record in [*self._world.records.values()]:
             is_child = record.metadata.get("annotations", {}).get(OWNER_UID) == owner_uid
             if is_child and not record.owned and self._world.has(record) and not survey.outlives(record):
@@ -481,9 +498,10 @@ class _Simulation:
                 self._world.client.resource(record.kind).delete(record.key)
 
     def _run_wave(self, tasks: Sequence[Task]) -> None:
-        """Send a wave, which is a group of writes that are sent concurrently in production.
+        """Send a group of writes (a wave) that the controller would send concurrently in production.
 
-        If the process crashes during a wave, any one of the writes may be the only one that reaches the server.
+        If the process crashes while it sends the group, any one of the writes may be the only one that reaches the
+        server. The "overtake" fault simulates such a crash.
         """
         for number, task in enumerate(tasks[1:], start=self._writes + 2):
             if self._inject("overtake", number, place=f"{number - self._writes} after {self._place}"):
@@ -507,7 +525,7 @@ class _Simulation:
 
     @contextmanager
     def _call(self, name: str) -> Iterator[None]:
-        """Wrap a call to an outside system, so that faults can be injected into the call as into a write."""
+        """Wrap a call to a system outside the cluster, so that the call can be made to fail like an API write."""
         connection = self._process.connection
         if self._controller is None or self._is_calling:
             yield
@@ -540,7 +558,8 @@ class _Simulation:
         number = self._announce(self._controller, _describe(request))
         if self._inject("rejected", number):
             raise ServiceUnavailableError("the server is shutting down")
-        # The old leader is treated as crashed, because its lease check would block any further requests.
+        # The "old-leader" fault stalls the leader during this write, while another replica takes over. Simulate the
+        # takeover as a crash and restart, because the old leader's lease check would block its further requests anyway.
         if self._inject("old-leader", number):
             self._delay(request, min(self._step + 1, len(self._scenario.steps)))
             raise Crash
@@ -600,7 +619,7 @@ class _Simulation:
 
     def _check_invariant(self) -> None:
         try:
-            with self._calling():  # the invariant's calls to outside systems must not count as the controller's writes
+            with self._calling():  # do not inject faults into calls that the invariant makes to external services
                 holds = self._scenario.invariant and self._scenario.invariant(self._world.client)
             if holds is not None and not holds:
                 raise Violation("the invariant does not hold")
@@ -608,7 +627,10 @@ class _Simulation:
             raise Violation(f"the invariant does not hold: {describe_exception(error)}") from error
 
     def _check_foreign_conditions(self) -> None:
-        """Check that the controller kept the other writer's conditions, then remove them so that states can match."""
+        """Check that the controller has kept the status conditions that the "other-writer" fault added.
+
+        Then remove those conditions, so that the state can be compared with the run without faults.
+        """
         while self._audited:
             record = self._audited.pop()
             if record.metadata["uid"] in self._world.records:
@@ -631,10 +653,10 @@ class _Simulation:
             raise Violation("\n".join(["children are gone that the deletion should have orphaned:", *lines]))
 
     def _check_leftovers(self, state: states.State) -> None:
-        """Raise Violation if objects, finalizers or state in the outside system remain after a deletion.
+        """Raise Violation if objects, finalizers or state outside the cluster remain after a deletion.
 
-        An object without an owner may be shared between several reconciled objects. Such an object is therefore only
-        checked after the last reconciled object of that kind has been deleted.
+        A child without an owner reference may be shared between several reconciled objects. Such a child only counts as
+        a leftover after the user has deleted all objects of the kind that its controller reconciles.
         """
         remaining = {record.kind for record in self._primaries()}
         gone = (self._world.deleted_kinds - remaining) & {controller.kind for controller in self._process.controllers}

@@ -1,8 +1,8 @@
 """Compares the cluster states of two runs, ignoring values that vary by chance. This module does no I/O.
 
-Values that the API server chooses are normalized. For example, a UID is replaced by the title of its object. Random
-values that the controller chooses are found by experiment: if a value differs between two runs without faults, it is
-replaced by a wildcard that matches anything.
+Values that the API server chooses are normalized. For example, a UID is replaced by the *title* of its object, which is
+the string "Kind/namespace/name". Random values that the controller chooses are found by experiment: if a value differs
+between two runs without faults, it is replaced by a wildcard that matches anything.
 """
 
 from __future__ import annotations
@@ -21,10 +21,13 @@ from pysedna.controller.children.tracking import DIGEST, PARTS, REQUESTED_SIZE
 from pysedna.controller.reconciler.status import CHILDREN_LEFT
 
 State = list[tuple[str, Any]]
-"""The title and content of each object, in the order of creation. Objects with generated names share a title."""
+"""The title ("Kind/namespace/name") and content of each object, in the order of creation.
+
+Objects whose names were generated from the same `generateName` have the same title.
+"""
 
 Place = tuple[str, tuple[str | int, ...]]
-"""The title of an object, and the path of a field in that object."""
+"""An object's "Kind/namespace/name", and the path of a field in that object."""
 
 EXTERNAL = "external"
 DELETED_UID = "<uid of a deleted object>"
@@ -56,7 +59,7 @@ def is_ignored(path: str, ignore: Sequence[str]) -> bool:
 
 
 def snapshot(objects: Sequence[Json], external: object, ignore: Sequence[str]) -> State:
-    """Return a normalized copy of the objects and of the outside system's state, for comparison with another run."""
+    """Return a normalized copy of the objects and of the state outside the cluster, for comparison with another run."""
     titles = {obj["metadata"]["uid"]: title(obj) for obj in objects}
     generated = {obj["metadata"]["name"]: _name(obj) for obj in objects if obj["metadata"].get("generateName")}
 
@@ -101,7 +104,8 @@ def snapshot(objects: Sequence[Json], external: object, ignore: Sequence[str]) -
 def _is_cleared(item: object, path: str) -> bool:
     """Return whether `item` is a status condition that only reflects past events, and so should not be compared.
 
-    An example is a Pending condition whose status is False and that has no reason or message.
+    An example is a condition of type Pending with the status False and no reason or message. Such a condition exists
+    only in the runs in which the object happened to be pending at some point.
     """
     if not path.endswith(".status.conditions") or not isinstance(item, Mapping):
         return False
@@ -114,7 +118,10 @@ def _order(item: object) -> str:
 
 
 def generalize(first: State, second: State) -> State:
-    """Return `first` with wildcards where `second` differs. Objects with random names are paired by their order."""
+    """Return the state `first`, with a wildcard in place of each value that is different in the state `second`.
+
+    Objects whose names differ between the two states are paired by their kind and their order of creation.
+    """
     titles = {name for name, _ in first}
     others, pattern = list(second), []
     for name, content in first:
@@ -147,7 +154,8 @@ def _common(first: Any, second: Any) -> Any:
     if isinstance(first, list) and isinstance(second, list):
         if len(first) != len(second):
             return first
-        if not all(isinstance(item, dict) for item in first):  # in a sorted list, a random value can have any position
+        # If the list is sorted, a random item can appear at any position. Replace all items with wildcards.
+        if not all(isinstance(item, dict) for item in first):
             return [ANY] * len(first)
         return [*map(_common, first, second)]
     return ANY

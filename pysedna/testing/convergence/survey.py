@@ -27,7 +27,9 @@ def complete(step_record: StepRecord, world: World, ignore: Sequence[str]) -> No
         if obj["kind"] == "PersistentVolumeClaim":
             is_kept = record.key.name not in mounted
         else:
-            is_loose = not (record.creator or record.manifest or record.owned)  # made by another controller
+            # If an object has no owner, and comes from neither the tested controllers nor the user, then some other
+            # controller made it.
+            is_loose = not (record.creator or record.manifest or record.owned)
             is_kept = is_loose or workloads.has_finished(obj) or _retention(record) is not Retention.PRUNE
         if is_kept or title in step_record.shared:
             step_record.kept.add(title)

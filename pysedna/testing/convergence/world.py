@@ -128,7 +128,10 @@ class World:
         self.deleted_kinds: set[tuple[str, str]] = set()
         """The kinds of which the user has deleted an object."""
         self.reactions = 0
-        """How often steps have acted like a controller, by writing a status or changing a controller's object."""
+        """How often the scenario's steps have acted like a controller.
+
+        A step does so when it writes a status, or changes an object that a controller created.
+        """
         self.writer: tuple[Controller | None, bytes] = (None, b"")
         """The controller whose request is being served, and the body of that request."""
         self._inputs: list[str] | None = None
@@ -158,8 +161,8 @@ class World:
         old, record.obj = record.obj, obj
         self._step_records[-1].versions.append(obj)
         deleted = event.type == "DELETED" or "deletionTimestamp" in metadata
-        # If an object has a generated name, a delayed create request produces a duplicate. Deleting the duplicate
-        # does not count as damage.
+        # If a create request with `generateName` times out but arrives later, the controller's retry has already made
+        # a second object. The controller is right to delete the duplicate, so do not record that deletion.
         may_be_duplicate = (
             record.creator and "generateName" in metadata and record.created_in_step == len(self._step_records)
         )
@@ -170,7 +173,8 @@ class World:
         if self._inputs is not None:
             self._inputs.append(f"{'delete' if deleted else 'change' if old else 'create'} {title(obj)}")
             self.reactions += bool(record.creator or (old and old.get("status") != obj.get("status")))
-            # An orphaning deletion also counts as a reaction, because it keeps whichever children exist at that moment.
+            # Also count a deletion with the Orphan policy as a reaction to the controller. Its result depends on which
+            # children the controller has created by that moment.
             self.reactions += "orphan" in (metadata.get("finalizers") or ())
             record.manifest = _with_changes(record.manifest, old, obj)
             manager = self.server.actions[-1].query.get("fieldManager") if self.server.actions else None
@@ -219,12 +223,15 @@ class World:
                 self._read_at_start.setdefault(move.obj["metadata"]["uid"], self._configuration(move.obj))
 
     def _configuration(self, pod: Json) -> dict[str, object]:
-        """Return the content of the ConfigMaps and Secrets that a pod uses, by their titles."""
+        """Return the content of each ConfigMap and Secret that a pod uses, keyed by "Kind/namespace/name"."""
         used = {f"{kind}/{pod['metadata']['namespace']}/{name}" for kind, name in workloads.sources(pod["spec"])}
         return {title(obj): obj.get("data") for obj in self.objects() if used and title(obj) in used}
 
     def stale_pods(self) -> Iterator[tuple[str, str]]:
-        """Yield a pair of titles for each running pod and each of its ConfigMaps or Secrets that has since changed."""
+        """Yield a pair for each running pod and each ConfigMap or Secret that has changed since the pod read it.
+
+        The pair contains the pod and the changed object, both as "Kind/namespace/name".
+        """
         for uid, record in self.records.items():
             if (read := self._read_at_start.get(uid)) and not workloads.has_finished(record.obj):
                 for name, content in self._configuration(record.obj).items():
@@ -232,7 +239,10 @@ class World:
                         yield title(record.obj), name
 
     def restore(self) -> None:
-        """Delete all objects and recreate them as if from a backup, which omits the pods of workloads."""
+        """Delete all objects, and recreate them as a restore from a backup would.
+
+        The pods that workloads such as Deployments have created are not restored.
+        """
         backup = [replace(record) for record in self.records.values() if record.obj["kind"] not in _NOT_RESTORED]
         deleted_kinds = set(self.deleted_kinds)
         for record in backup:
@@ -275,7 +285,9 @@ class World:
         resource = self.client.resource(record.kind)
         manifest = _without_selector(record.manifest | {"metadata": metadata})
         with self.as_user([]):
-            if record.applier:  # after a plain create, the user's next server-side apply would get a conflict
+            # If the user applied the object, apply it again. After a plain create, the user's next server-side apply
+            # would get a field ownership conflict.
+            if record.applier:
                 resource.apply(manifest, field_manager=record.applier)
             else:
                 resource.create(manifest)
@@ -287,7 +299,7 @@ class World:
     def children(self, owner: Record | None = None) -> list[Record]:
         """Return the children that a controller should be able to restore, optionally only for one owner.
 
-        These are the objects that a controller created for an owner, and that no step has written to.
+        These are the objects that a controller created for an owner, and that the scenario's steps have not changed.
         """
         uids = self.records.keys() if owner is None else {owner.metadata["uid"]}
         return [

@@ -136,7 +136,7 @@ class FakeBackend:
         self.changed.notify_all()
 
     def _seed(self, obj: Json, version: int) -> None:
-        """Store an initial object with the fields that a server would set, unless the test has set them."""
+        """Store an initial object. Add the fields that a server would set, such as the uid, if they are missing."""
         served = self.kind(obj["apiVersion"], obj["kind"])
         kind = served.resource
         if kind.namespaced and not obj["metadata"].get("namespace"):
@@ -215,7 +215,7 @@ class FakeBackend:
     def resolve(self, api_version: str, *, kind: str = "", plural: str = "", timeout: float | None) -> ResourceInfo:
         """See `Backend.resolve`."""
         info = _info(self.kind(api_version, kind or plural))
-        if kind and kind != info.kind:  # a real server's discovery does not accept a plural in place of a kind either
+        if kind and kind != info.kind:  # the caller passed a plural as the kind, which also fails with a real server
             message = f"{kind} is the plural; the kind is {info.kind}"
             raise KindNotFoundError(message, verb="discover", resource=f"{kind} in {api_version}")
         return info
@@ -468,7 +468,10 @@ def _name_in(body: Any) -> str:
 
 
 def _client_error(error: ApiError, request: Request) -> ApiError:
-    """Return the server's error as a real client would raise it: with the request named, and with secrets redacted."""
+    """Return the server's error as a real client would raise it.
+
+    The error gets the verb, resource and key of the request, and secret values in its message are redacted.
+    """
     is_secret = request.is_write and is_secret_path(request.path)
     status = redact_status(error.to_status(), redact_secret_message if is_secret else redact)
     error.message, error.details = status["message"], status.get("details", {})

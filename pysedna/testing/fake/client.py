@@ -1,4 +1,4 @@
-"""`FakeClient`: a `Client` for unit tests, which calls the API server of the embedded cluster without HTTP."""
+"""`FakeClient`: a `Client` for unit tests, which calls an in-memory API server directly, without HTTP."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ class FakeClient(Client):
         a model class, or an ``(api_version, kind)`` pair. The schema of a CustomResourceDefinition is enforced. A kind
         given as a class or pair is namespaced, has a status subresource and accepts any field. If a
         CustomResourceDefinition needs a conversion webhook, only its storage version is served
-    :param clock: the clock by which watches time out; by default the monotonic clock
+    :param clock: the clock that measures the timeouts of watches; by default the monotonic clock
     :param now: a function that returns the time for timestamps, in seconds since the epoch
     :param managed_fields: keep ``metadata.managedFields`` in the returned objects
     :raises ValueError: an object lacks its apiVersion, kind or name
@@ -175,8 +175,8 @@ def _kind_of(obj: Mapping[str, Any]) -> tuple[str, str]:
 def _definitions(kinds: list[tuple[str, str] | Mapping[str, Any]], objects: list[Json]) -> list[Json]:
     """Return the CustomResourceDefinitions that a fake client must serve.
 
-    The result contains the definitions found in `kinds` and `objects`. For every other custom kind in these two lists,
-    it contains a generated definition that accepts any field.
+    The result contains the CustomResourceDefinitions found in `kinds` and `objects`. If these two lists mention a
+    custom kind without defining it, the result also contains a generated definition that accepts any field.
     """
     given = [kind for kind in kinds if not isinstance(kind, tuple)]
     given += [obj for obj in objects if _kind_of(obj)[1] == "CustomResourceDefinition" and "spec" in obj]

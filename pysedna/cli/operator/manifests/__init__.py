@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from pysedna.cli.operator.manifests.options import Options
 
 DEFAULT_FOLDER = "manifests"
-_MAX_ANNOTATION_BYTES = 256 * 1024  # a client-side apply copies each object into an annotation
+_MAX_ANNOTATION_BYTES = 256 * 1024  # larger CRDs need --server-side, as a client-side apply copies them to annotations
 _FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 _CERTIFICATE = re.compile(rb"-----BEGIN CERTIFICATE-----\n[\w+/=\n]+-----END CERTIFICATE-----")
 
@@ -106,8 +106,8 @@ def command(controller: ModuleLocation, output: Path | None, check: bool, **valu
     if not differences:
         click.echo(f"{target} is up to date")
         return
-    # Print the deletions before the install command. Otherwise an old and a new Deployment would reconcile the same
-    # objects at the same time.
+    # Print the `kubectl delete` commands before the install command, so that the user runs them first. Otherwise an old
+    # and a new Deployment would reconcile the same objects at the same time.
     if commands := leftovers(before, desired):
         heading = "if the previous version is installed, first delete what is no longer needed:"
         click.echo("\n  ".join([heading, *commands]))
@@ -161,8 +161,8 @@ def _options(controller: ModuleLocation, target: Path, given: Mapping[str, Any])
     try:
         return msgspec.convert(values, Options)
     except msgspec.ValidationError as error:
-        # The errors of `Options` start with the option's name. Any other error is an unknown key or a wrong type, which
-        # can only come from the file.
+        # The errors that `Options` raises itself start with an option's name. Any other error is about an unknown key
+        # or a wrong type, and these mistakes can only come from options.yaml.
         raise click.UsageError(str(error) if str(error).startswith("--") else f"{path}: {error}") from error
 
 

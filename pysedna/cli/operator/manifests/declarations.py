@@ -41,9 +41,10 @@ def declarations_of(module: ControllerModule, options: Options) -> Declarations:
 
 
 def crds_of(module: ControllerModule, name: str) -> list[Json]:
-    """Return the CRDs that the module defines.
+    """Return the CRDs that the controller module defines.
 
-    The module's `setup` function may need a cluster, so it is called only if the result depends on it.
+    The module's `setup` function might need a cluster. To avoid that, `setup` is called only if the module has CRDs
+    outside the variable `CRD`, because those CRDs could turn out to be children of a reconciler.
     """
     manager = offline_manager(name)
     if "setup" in module.variables and own_crds(module.variables, manager) != crds_in(module.variables.get("CRD")):
@@ -100,7 +101,7 @@ def _check_split_by_namespace(manager: Manager, resources: Resources) -> None:
 
 
 def _manager(module: ControllerModule, options: Options, instance: Instance) -> Manager:
-    """Return the manager that `pysedna run` creates in the pods of an instance."""
+    """Return a manager like the one that `pysedna run` creates in the pods of the Deployment `instance`."""
     lease = ObjectKey(options.home, lease_name(options.name, instance.namespaces))
     manager = Manager(
         Client(cast(Backend, _NoCluster(options.home))),

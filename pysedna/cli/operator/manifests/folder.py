@@ -1,7 +1,8 @@
 """A folder of generated files, which may also hold files of the user.
 
 A generated file starts with a header comment that contains the file's own name. Any file without a matching header
-belongs to the user and is never changed or deleted. This includes a copy of a generated file under another name.
+belongs to the user and is never changed or deleted. A copy of a generated file under another name therefore belongs to
+the user, too.
 """
 
 from collections.abc import Mapping
@@ -18,7 +19,7 @@ def _header(name: str) -> str:
 
 
 def is_record(text: str) -> bool:
-    """Return whether `text` is a generated file that holds state for the next run instead of Kubernetes objects."""
+    """Return whether `text` is options.yaml or reconcilers.yaml, which hold saved state instead of manifests."""
     return text.startswith((_header("options.yaml"), _header("reconcilers.yaml")))
 
 
@@ -34,7 +35,7 @@ def read(folder: Path) -> dict[str, str]:
 
 
 def compare(folder: Path, desired: Mapping[str, str]) -> dict[Path, Difference]:
-    """Return the files that differ from `desired`. Raises `Failure` if a user's file has a desired file's name."""
+    """Return the files that differ from `desired`. Raises `Failure` if a user's file would be overwritten."""
     present = read(folder)
     differences: dict[Path, Difference] = {}
     for name in sorted({*present, *desired}):

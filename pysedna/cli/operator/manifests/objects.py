@@ -60,7 +60,7 @@ class Instance:
 
 
 def instances(options: Options) -> list[Instance]:
-    """Return a single instance, or one instance per namespace with --per-namespace."""
+    """Return the Deployments to generate: one for each namespace with --per-namespace, and otherwise only one."""
     namespaces = tuple(sorted(set(options.namespaces)))
     if not options.per_namespace:
         return [Instance(options.name, namespaces)]
@@ -129,10 +129,11 @@ def leftovers(before: Mapping[str, str], after: Mapping[str, str]) -> list[str]:
 def removal_recipes(declared: Declarations, options: Options, folder: str) -> list[str]:
     """Return instructions for uninstalling the operator and for deleting a managed namespace.
 
-    If objects have finalizers, a plain `kubectl delete` would hang. It also deletes the operator or its Role, and then
-    nothing removes the finalizers. The instructions therefore delete the custom objects first.
+    If custom objects have finalizers, deleting the manifests or a namespace directly would hang. Such a deletion also
+    removes the operator or its Role, and then nothing removes the finalizers. The instructions therefore delete the
+    custom objects first.
 
-    :param folder: the path of the files, quoted for a shell
+    :param folder: the path of the folder with the manifests, quoted for a shell
     """
     if not declared.finalized:
         return []
@@ -210,8 +211,8 @@ def _deployment(instance: Instance, declared: Declarations, options: Options) ->
 
 
 def _container(instance: Instance, declared: Declarations, options: Options) -> Json:
-    # A cache may need the conversion webhook in order to sync, but the Service routes only to ready pods. So with
-    # conversions, the readiness probe must not wait for the caches.
+    # A cache might need the conversion webhook in order to sync, but the webhook's Service routes only to ready pods.
+    # To avoid a deadlock, the readiness probe does not wait for the caches if the controller has conversions.
     ready = "/readyz/webhooks" if declared.conversions else "/readyz"
     container: Json = {
         "name": "controller",
@@ -262,7 +263,8 @@ def _certificates(options: Options) -> Iterator[Json]:
     """Yield the objects that make cert-manager issue the certificate of the Service.
 
     The certificate is signed by a dedicated CA, so that the caBundle stays valid when the certificate is renewed. With
-    a self-signed certificate, webhook calls would fail after each renewal until the kubelet has updated the volume.
+    a self-signed certificate, each renewal would change the caBundle, and webhook calls would fail until the kubelet
+    had updated the certificate in the pod's volume.
     """
 
     def manifest(kind: str, name: str, **spec: object) -> Json:

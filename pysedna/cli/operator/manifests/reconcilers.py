@@ -24,7 +24,7 @@ def to_yaml(owned: Owned) -> str:
 
 
 def warnings(before: Mapping[str, str], after: Mapping[str, str]) -> Iterator[str]:
-    """Yield a warning for each reconciler, and each owned kind, that is in the files `before` but not `after`."""
+    """Yield a warning for each reconciler or owned kind that the old generated files list but the new files do not."""
     now = _read(after)
     for name, kinds in _read(before).items():
         if name not in now:
@@ -49,5 +49,7 @@ def _list_command_hint(name: str, kinds: Sequence[str]) -> str:
 def _read(texts: Mapping[str, str]) -> Owned:
     try:
         return msgspec.convert(yaml.load(texts.get(RECONCILERS_FILE, "{}")), dict[str, list[str]])
-    except (YAMLError, msgspec.ValidationError):  # for example a merge conflict, which regenerating the file removes
+    except (YAMLError, msgspec.ValidationError):
+        # The file is damaged, for example by merge conflict markers. Treat it as empty, because `pysedna manifests`
+        # overwrites it anyway.
         return {}

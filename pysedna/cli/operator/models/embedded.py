@@ -37,12 +37,16 @@ _CANDIDATES: tuple[type[msgspec.Struct], ...] = (
     batch_v1.JobSpec,
     meta_v1.LabelSelector,
 )
-_COMMON = {"key", "name", "operator", "value"}  # too generic: an HTTP header with name and value is not an EnvVar
+# These field names are too generic to identify a type. For example, an HTTP header with name and value is no EnvVar.
+_COMMON = {"key", "name", "operator", "value"}
 _SCALARS = {"string": str, "integer": int, "boolean": bool, "number": float}
 
 
 def built_in_class(schema: Json) -> type | None:
-    """Return the lightkube class that has all fields of the schema and few additional fields, or None."""
+    """Return the lightkube class that `schema` describes, or None if there is no such class.
+
+    A class matches if it has all fields of the schema, and the schema has more than half of the fields of the class.
+    """
     return next((cls for cls in _CANDIDATES if _resembles(schema, cls) and _fits(schema, cls)), None)
 
 
@@ -56,7 +60,7 @@ def _resembles(schema: Json, cls: type) -> bool:
 def _fits(schema: Json, hint: Any) -> bool:
     members = _members(hint)
     if schema.get("x-kubernetes-int-or-string"):
-        return str in members  # lightkube reads a quantity only as a string, which is how Go writes it
+        return str in members  # lightkube types a quantity as str, which suffices because Go writes it as a string
     first = members[0]
     if get_origin(first) is list:
         return schema.get("type") == "array" and _fits(schema.get("items", {}), get_args(first)[0])

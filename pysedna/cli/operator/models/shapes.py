@@ -1,7 +1,7 @@
 """Reduces the schemas of kinds to their structure, with one named definition per class. Does no I/O.
 
-Defaults and limits are removed, because the API server applies them. If a class had a default, the operator would send
-that value and so become the owner of the field.
+Defaults and limits are removed, because the API server applies them. If a generated class had a default for a field,
+the operator would send that value in its writes, and the API server would record the operator as the field's owner.
 """
 
 import builtins
@@ -30,7 +30,8 @@ _SINGULARS = (("ies$", "y"), ("(ss|ch|sh|x|tus|lias)es$", r"\1"), ("(?<!s|u|i)(?
 def field_names(keys: Iterable[str], inherited: Iterable[str] = ()) -> dict[str, str]:
     """Return the Python name for each key of an object: "pod_ips" for podIPs, "from_" for from."""
     names, taken = {}, {*keyword.kwlist, *_HIDDEN, *inherited}
-    # Keys that are already in snake_case go first and keep their name. Istio has both mirror_percent and mirrorPercent.
+    # Two keys can have the same snake_case form, as Istio's mirror_percent and mirrorPercent do. Handle the keys that
+    # are already in snake_case first, so that they keep their name.
     for key in sorted(keys, key=lambda key: key != _snake(key)):
         name = _snake(key)
         while name in taken:
@@ -79,13 +80,20 @@ class _Class:
     uses: list[Json] = field(default_factory=list)
 
     def names(self) -> list[str]:
-        """Return the candidate names that fit every path at which the class is used."""
+        """Return the possible names for this class.
+
+        Several fields of a schema can share one class. `_names` suggests class names for each of these fields, and
+        only the names that it suggests for all of them are returned.
+        """
         first, *others = map(_names, self.paths)
         return [name for name in first if all(name in other for other in others)]
 
 
 class _Classes:
-    """Collects a class for each object in the schemas. Objects with the same field name and structure share a class."""
+    """Collects the classes to generate, one for each nested object in the schemas.
+
+    Objects share a class if they have the same structure and are stored in fields of the same name.
+    """
 
     def __init__(self) -> None:
         self.classes: dict[bytes, _Class] = {}
@@ -135,9 +143,10 @@ class _Classes:
 
 
 def _names(path: tuple[str, ...]) -> list[str]:
-    """Return the candidate names for the class at `path`, shortest first.
+    """Return the possible names for the class of a field, shortest first.
 
-    The candidates consist of the name of the field, prefixed with more and more of the names of its parents.
+    `path` lists the kind, the field's parents and the field itself. Each name is the name of the field, prefixed with
+    zero or more of the names before it in `path`.
     """
     kind, *steps = path
     inner = [step for step in steps[:-1] if step != "Spec"] + steps[-1:]

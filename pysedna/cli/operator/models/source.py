@@ -1,4 +1,4 @@
-"""Writes the module for CRDs with datamodel-code-generator, and makes the class of each kind a `CustomResource`."""
+"""Generates a Python module from CRDs with datamodel-code-generator. Each kind becomes a `CustomResource` subclass."""
 
 import json
 import re
@@ -15,7 +15,7 @@ _INHERITED = ("api_version", "key", "name", "namespace")
 
 
 def module_source(crds: Sequence[Json], api_versions: Sequence[str] = ()) -> str:
-    """Return a module with a class for each kind and for its parts.
+    """Return the source of a Python module with a class for each kind and for each object nested in a kind.
 
     :param crds: CustomResourceDefinitions
     :param api_versions: the versions to use, such as "example.com/v1"; other kinds use their storage version
@@ -94,7 +94,7 @@ def _with_none(text: str) -> str:
 
 
 def _complete(text: str, kind: str, api_version: str) -> str:
-    """Add the API version to the class of a kind, and give it an empty status instead of None."""
+    """Edit a kind's class in the generated `text`: add `api_version`, and make `status` default to an empty status."""
 
     def complete(match: re.Match[str]) -> str:
         fields = _STATUS.sub(r"    status: \1\2 = field(default_factory=\1)", match[2])

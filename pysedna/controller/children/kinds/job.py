@@ -1,8 +1,9 @@
 """`JobRules`: keeps a completed Job from running again after it has been deleted.
 
 An annotation of the owner, the *record*, lists the Jobs that have completed. A Job with ttlSecondsAfterFinished could
-finish and disappear while the operator is down, and we would run it again. So we set the TTL only after recording the
-Job. A failed Job is not recorded. It stays in the cluster, and the user deletes it to run it again.
+finish and disappear while the operator is down, and we would run it again. So we create the Job without its TTL, and
+set the TTL only after the record lists the Job. A failed Job is not recorded. It stays in the cluster, and the user
+can delete it to have it run again.
 """
 
 from __future__ import annotations
@@ -29,14 +30,14 @@ _WITHHELD = "pysedna.io/ttl-seconds-after-finished"
 
 
 class CompletedJob(NamedTuple):
-    """An entry in the record of completed Jobs. `digest` distinguishes two runs that have the same name."""
+    """An entry in the owner's annotation of completed Jobs. `digest` distinguishes two runs with the same name."""
 
     digest: str
     uid: str
 
 
 class JobRules(KindRules):
-    """Records completed Jobs, does not create them again, and withholds their TTL until they are recorded."""
+    """Records completed Jobs in an owner annotation, never recreates them, and sets a Job's TTL only once recorded."""
 
     record_prefix = tracking.COMPLETED
 
@@ -47,12 +48,12 @@ class JobRules(KindRules):
 
     @staticmethod
     def normalize(manifest: Json) -> None:
-        """Move the TTL of a Job into an annotation."""
+        """Move the TTL of a Job from its spec into an annotation, where it has no effect until we move it back."""
         if isinstance(spec := manifest.get("spec"), dict) and _TTL in spec:
             manifest["metadata"].setdefault("annotations", {})[_WITHHELD] = str(spec.pop(_TTL))
 
     def before_stage(self, stored: Sequence[tuple[Desired, Object]]) -> None:
-        """Record the Jobs that have completed, all in one write."""
+        """Add the Jobs that have completed to the owner's annotation, all in one write."""
         completed = {
             str(job.key): CompletedJob(self._run_digest(child), job.uid)
             for child, job in stored
@@ -63,8 +64,8 @@ class JobRules(KindRules):
     def next_write(self, child: Desired, stored: Object | None) -> Write | None:
         """Return the next write for a Job.
 
-        A Job that is recorded as completed is not created again. An existing Job gets its TTL once the deletion of the
-        Job can no longer cause a second run.
+        A Job that the owner's annotation lists as completed is not created again. An existing Job gets its
+        ttlSecondsAfterFinished only when its deletion can no longer make us run it a second time.
         """
         if stored is None:
             return None if self._recorded(child) else super().next_write(child, None)
@@ -84,7 +85,7 @@ class JobRules(KindRules):
         self._write_record({key: job for key, job in self._record().items() if key in desired})
 
     def _has_completed(self, child: Desired, job: Object) -> bool:
-        """Return whether `job` is the run that `child` describes, and has completed."""
+        """Return whether the stored `job` was created from the desired `child`, and has completed."""
         if child.read or tracking.relation(job, self._owner.latest) is not Relation.OWN:
             return False
         is_current = not child.owns.update or job.annotations.get(tracking.DIGEST) == child.digest
@@ -109,7 +110,10 @@ class JobRules(KindRules):
         return hashlib.sha256(msgspec.json.encode([self._owner.obj.uid, pod], order="sorted")).hexdigest()[:16]
 
     def _recorded(self, child: Desired) -> CompletedJob | None:
-        """Return the record's entry for `child`, or None unless the run that `child` describes has completed."""
+        """Return the entry for `child` in the owner's annotation of completed Jobs.
+
+        Return None if there is no entry, or if the entry is for another run of a Job with the same name.
+        """
         completed = self._record().get(str(child.id.key))
         return completed if completed and completed.digest == self._run_digest(child) else None
 
@@ -129,7 +133,7 @@ def _has_ended(job: Object, *outcomes: str) -> bool:
     return any(condition.get("type") in outcomes and condition.get("status") == "True" for condition in conditions)
 
 
-@lru_cache(maxsize=16)  # a reconcile reads the same record once for each of its Jobs
+@lru_cache(maxsize=16)  # a reconcile decodes the same annotation once for each of its Jobs
 def _decode(text: str) -> Mapping[str, CompletedJob]:
     try:
         return msgspec.json.decode(text, type=dict[str, CompletedJob])

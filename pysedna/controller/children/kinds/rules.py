@@ -24,7 +24,7 @@ class OtherRequests(NamedTuple):
 
 
 class Postponed(Exception):
-    """Raised by `KindRules` if a child has to wait, which is not a failure. The message says what it waits for."""
+    """Raised by `KindRules` if a child has to wait, which is not a failure. The message says what the child awaits."""
 
 
 class KindRules:
@@ -54,12 +54,12 @@ class KindRules:
 
     @staticmethod
     def annotates_owner(owns: Owns) -> bool:
-        """Return whether children with these options make the reconciler write an annotation of their owner."""
+        """Return whether children with the options `owns` make the reconciler write an annotation on their owner."""
         return False
 
     @staticmethod
     def other_requests(owns: Owns) -> list[OtherRequests]:
-        """Return the additional permissions that the reconciler needs in the namespace of such children."""
+        """Return the additional permissions needed in the namespaces of children with the options `owns`."""
         return []
 
     # One child
@@ -107,20 +107,25 @@ class KindRules:
         """Return the object to show to the reconcile function for a missing child that `next_write` does not create."""
         return child.read
 
-    # The record in the owner
+    # The record: state that a kind keeps in an annotation of the owner
 
     def after_apply(self, outcomes: Collection[Outcome], *, is_complete: bool) -> None:
-        """Update the record after a call of `Context.apply_children`.
+        """Update this kind's annotation on the owner after a call of `Context.apply_children`.
 
         :param outcomes: the outcomes of all children of this kind that have been declared so far
         :param is_complete: whether the reconcile function has declared all desired children
         """
 
     def after_prune(self, outcomes: Collection[Outcome]) -> None:
-        """Update the record after pruning. `outcomes` lists the children of this kind that are still desired."""
+        """Update this kind's annotation on the owner after pruning.
+
+        :param outcomes: the outcomes of the children of this kind that are still desired
+        """
 
     def after_deletion(self, is_cascade: Callable[[], bool]) -> None:
-        """Clean up the objects that the record lists. Called after the children of a deleted owner were finalized.
+        """Clean up the objects that are listed in this kind's annotation on the owner.
+
+        This method is called for an owner that is being deleted, after our finalizer has deleted its children.
 
         :param is_cascade: returns whether the owner's deletion is known to cascade. Calling it may send requests
         """

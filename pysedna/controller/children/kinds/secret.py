@@ -56,7 +56,10 @@ class SecretRules(KindRules):
         manifest["data"] = {name: "".join(value.splitlines()) for name, value in data.items()} | encoded
 
     def before_update(self, child: Desired, stored: Object) -> Desired:
-        """For an immutable Secret, keep each stored value unless a dry run proves that the author has changed it."""
+        """Return `child` with the stored values of an immutable Secret, except where the manifest has changed a value.
+
+        A dry run tells a change to the manifest apart from a value that a webhook has rewritten.
+        """
         data, present = dict(child.manifest["data"]), _data(stored)
         if child.read or not child.owns.update or not stored.get("immutable") or data.items() <= present.items():
             return child
@@ -68,7 +71,7 @@ class SecretRules(KindRules):
         return replace(child, manifest=child.manifest | {"data": data})
 
     def after_apply(self, outcomes: Collection[Outcome], *, is_complete: bool) -> None:
-        """Warn about generated Secrets that we have created again, and record the uid of each generated Secret."""
+        """Record the uid of each Secret with ``update=False`` on the owner, and warn if we have recreated one."""
         annotation = self.record_prefix + self._owner.engine.name
         record = self._owner.obj.annotations.get(annotation, "")
         generated = {str(outcome.id.key): outcome.stored for outcome in outcomes if not outcome.owns.update}

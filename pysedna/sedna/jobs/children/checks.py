@@ -1,12 +1,13 @@
 """Checks pod templates for reserved service accounts, forbidden host paths and conflicting ports. Does no I/O.
 
 The manager creates workers with its own permissions, so the API server cannot enforce the permissions of the user who
-wrote the job. See `docs/concepts/threat-model.md`. Host paths that are derived from URLs are checked in `storage`.
+wrote the job. The manager has to restrict the templates itself; see `docs/concepts/threat-model.md`. Host paths that
+are derived from URLs are checked in the module `storage`.
 
 A worker on the host network occupies the ports that its containers declare (the API server copies them to `hostPort`).
-It also occupies the fixed port on which its type of worker listens (`Worker.port`). Other workers occupy their
-`hostPort`s. Two pods that are pinned to one node and need the same port never run at the same time, because the kubelet
-rejects the second pod.
+Such a worker also occupies the fixed port on which its type of worker listens (`Worker.port`). A worker that is not on
+the host network occupies only its `hostPort`s. Two pods that are pinned to one node and need the same port never run at
+the same time, because the kubelet rejects the second pod.
 """
 
 from __future__ import annotations

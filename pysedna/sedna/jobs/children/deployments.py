@@ -47,9 +47,9 @@ def deployment(
 def update(live: Object, desired: Mapping[str, Any], kind: str) -> Mapping[str, Any]:
     """Return the live Deployment, updated to match the desired Deployment.
 
-    The number of replicas is always updated. The template and the strategy are updated only if the spec hash differs,
-    or if the pods must stop using the node's cache. The selector is immutable, so it is kept. Whatever other clients
-    have added outside the template is kept too.
+    The number of replicas is always updated. The template and the strategy are updated in only two cases: the spec hash
+    differs, or the pods must stop mounting the node's model cache. The selector is immutable, so it is kept. Whatever
+    other clients have added outside the template is kept too.
     """
     desired_metadata, count = desired["metadata"], desired["spec"].get("replicas", replicas(live))
     is_current = template_hash(live, kind) == desired_metadata["labels"][labels.hash_label(kind)]
@@ -72,7 +72,7 @@ def update(live: Object, desired: Mapping[str, Any], kind: str) -> Mapping[str, 
 
 
 def _has_lost_its_cache(live: Object, desired: Mapping[str, Any]) -> bool:
-    """Return whether the pods are being rejected because a policy now forbids the host path of the node's cache."""
+    """Return whether new pods are rejected because a policy now forbids the host path of the node's model cache."""
     had, has = (uses_node_cache(each["spec"]["template"]["spec"]) for each in (live, desired))
     return had and not has and readiness(live).message.startswith("FailedCreate")
 
@@ -98,9 +98,10 @@ def is_recreated(deployment: Mapping[str, Any]) -> bool:
 def _as_new_revision(template: Mapping[str, Any], live: Object) -> dict[str, Any]:
     """Return the template with an annotation that makes it differ from all earlier templates of this Deployment.
 
-    When a Deployment returns to an earlier template, it scales up the old ReplicaSet of that template. It does not wait
-    for the pods of that ReplicaSet, which may still be terminating. Without the annotation, two copies of a worker
-    could therefore run at once after the spec is changed and then changed back.
+    When a Deployment returns to an earlier template, it scales up the old ReplicaSet of that template. The Deployment
+    does not wait for the previous pods of that ReplicaSet, which may still be terminating. So if the spec is changed
+    and then changed back, two copies of a worker could run at once. The annotation prevents that by forcing a new
+    ReplicaSet.
     """
     metadata = template["metadata"]
     annotations = {**(metadata.get("annotations") or {}), labels.ROLL: str(live.generation)}
@@ -124,7 +125,7 @@ def replicas(live: Object) -> int:
 
 
 def max_unavailable(live: Object, replicas: int) -> int:
-    """Return how many of these replicas a rolling update stops before any new pod is available."""
+    """Return how many pods a rolling update stops before a new pod is available, out of a total of `replicas`."""
     limit = ((live["spec"].get("strategy") or {}).get("rollingUpdate") or {}).get("maxUnavailable", "25%")
     return replicas * int(limit.removesuffix("%")) // 100 if isinstance(limit, str) else int(limit)
 
@@ -137,7 +138,7 @@ def is_available(live: Object) -> bool:
 def rollout_problem(live: Object) -> Problem | None:
     """Return why the rollout is stuck, or None if it is not stuck.
 
-    Unlike `readiness`, this function also counts it as a failure when the API server rejects the pods.
+    Unlike `readiness`, this function also reports a problem if the API server rejects the Deployment's pods.
     """
     state = readiness(live)
     message = f"Deployment {live.name}: {state.message}"

@@ -1,7 +1,8 @@
-"""Builds the pod that runs only the downloads of a worker. `reconcile.rollouts` says when such a pod is needed.
+"""Builds the *download pod*, which downloads the models and data of a worker, but does not run the worker.
 
-The download pod reaches the storage in the same way as the worker: with the worker's network, service account and
-labels. It has none of the worker's ports, devices or volumes, so it can run while the old worker is still using them.
+`reconcile.rollouts` says when such a pod is needed. The download pod reaches the storage in the same way as the worker:
+with the worker's network, service account and labels. The download pod has none of the worker's ports, devices or
+volumes, so it can run while the old worker is still using them.
 The functions here do no I/O.
 """
 
@@ -30,7 +31,7 @@ _INHERITED = (
 def download_pod(
     job: Job[Any], workload: Workload, storage: Storage, node: str, *, is_small: bool = False
 ) -> dict[str, Any]:
-    """Return the download pod for a worker that has downloads.
+    """Return a pod that runs only the init containers with which a worker downloads its models and data.
 
     :param node: the node to run on. If it is empty, the pod is scheduled on any node on which the worker could run.
     :param is_small: request less CPU and memory than the worker does. A LimitRange may reject such small requests.
@@ -39,7 +40,8 @@ def download_pod(
     downloads = [for_worker(each, spec, user) for each in storage.init_containers]
     downloads = [*map(with_small_resources, downloads)] if is_small else downloads
     mounted = {mount["name"] for download in downloads for mount in download["volumeMounts"]}
-    # A pod needs at least one regular container, so add one that exits at once. Its result is ignored.
+    # The downloads are init containers, but a pod needs at least one regular container. So add a container that exits
+    # at once. Its exit code is ignored.
     like = ("image", "imagePullPolicy", "securityContext", "resources")
     last = {"name": "done", "command": ["true"], **{name: downloads[0][name] for name in like if name in downloads[0]}}
     own_labels = {
@@ -55,7 +57,8 @@ def download_pod(
             **{field: spec[field] for field in _INHERITED if field in spec},
             **({"nodeName": node} if node else node_constraints(spec)),
             "restartPolicy": "OnFailure",
-            # The pod never becomes ready, so no Service that selects the labels of the template sends requests to it.
+            # The pod has the labels of the worker's template, so a Service may select it. Nothing ever satisfies this
+            # readiness gate, so the pod never becomes ready and gets no requests.
             "readinessGates": [{"conditionType": f"{GROUP}/serves"}],
             "initContainers": downloads,
             "containers": [last],
@@ -75,7 +78,7 @@ def node_constraints(pod_spec: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def is_download_pod(pod: Object, kind: str) -> bool:
-    """Return whether a pod is a download pod rather than a worker. `kind` is the kind of the pod's job."""
+    """Return whether a pod only downloads a worker's models and data. `kind` is the kind of the pod's job."""
     return labels.worker_of(pod.labels, kind)[0] == WORKER_TYPE
 
 

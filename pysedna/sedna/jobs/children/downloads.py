@@ -1,9 +1,9 @@
 """The security context, resources and failures of the init containers that download models and data. Does no I/O.
 
 A download container needs no more privileges or resources than the worker. It has the worker's user and security
-restrictions, so any policy that admits the worker also admits the download. It also has the worker's CPU and memory
-requests and limits. An init container runs before the other containers, so its requests reserve nothing extra on the
-node, and the pod keeps its QoS class and fits the same quotas and LimitRanges.
+restrictions, so any policy that admits the worker also admits the download. The download container also has the
+worker's CPU and memory requests and limits. An init container runs before the other containers, so these requests
+reserve nothing extra on the node. The pod keeps its QoS class, and fits the same quotas and LimitRanges.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ def is_download(container: Mapping[str, Any]) -> bool:
 def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], worker: str) -> dict[str, Any]:
     """Return a download container with the security context and the resources of the worker's main container.
 
-    For the parameter `worker`, see `with_hub_settings`.
+    :param worker: the name under which the node's model cache keeps the worker's models (see `with_hub_settings`).
     """
     # Copy from the container with the highest memory limit. A sidecar's limit might be too low for a download.
     main = max(
@@ -44,7 +44,8 @@ def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], worker: st
         context["capabilities"] = {"drop": dropped}
     effective = {**_field(pod_spec, "securityContext"), **context}
     if effective.get("runAsNonRoot") and effective.get("runAsUser") is None:
-        # The worker's image sets a non-root user, but the download images would run as root and be rejected.
+        # The pod requires a non-root user but names no user ID, so it relies on the user that the worker's image sets.
+        # The download images run as root by default, and the kubelet would reject them without an explicit user ID.
         context["runAsUser"] = _NOBODY
     resources = {
         part: amounts
@@ -58,7 +59,10 @@ def for_worker(download: dict[str, Any], pod_spec: Mapping[str, Any], worker: st
 
 
 def with_small_resources(download: Mapping[str, Any]) -> dict[str, Any]:
-    """Reduce the resources of a container from `for_worker`, so that its pod fits on the node beside the old worker."""
+    """Return a download container from `for_worker` with smaller CPU and memory requests and limits.
+
+    The smaller requests let a pod that only downloads fit on the node while the old worker is still running there.
+    """
     limits = _field(download, "resources", "limits")
     given = {"requests": {**limits, **_field(download, "resources", "requests")}, "limits": limits}
     resources = {
@@ -70,7 +74,10 @@ def with_small_resources(download: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def download_problem(pod: Object) -> Problem | None:
-    """Return why the last attempt of a download failed, even if a new attempt is running. Return None otherwise."""
+    """Return why a download in the pod's init containers has failed, or None if no download has failed.
+
+    The failure of the last attempt is returned even while the container is running a new attempt.
+    """
     arguments = {init.get("name"): init.get("args") for init in (pod.get("spec") or {}).get("initContainers") or ()}
     for status in filter(is_download, (pod.get("status") or {}).get("initContainerStatuses") or ()):
         ended = _field(status, "state", "terminated") or _field(status, "lastState", "terminated")
@@ -85,7 +92,10 @@ def download_problem(pod: Object) -> Problem | None:
 
 
 def _field(value: Any, *path: str) -> Mapping[str, Any]:
-    """Return a nested mapping, or an empty mapping if it is missing or malformed (which the API server rejects)."""
+    """Return the nested mapping at `path`, or an empty mapping if the field is missing or malformed.
+
+    A malformed field needs no error here, because the API server will reject the pod.
+    """
     for name in path:
         value = value.get(name) if isinstance(value, Mapping) else None
     return value if isinstance(value, Mapping) else {}

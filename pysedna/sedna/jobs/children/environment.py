@@ -2,8 +2,8 @@
 
 The user's variables come first, and the manager's variables follow in a fixed order, so the same job always produces
 the same pod. If the user sets a variable that the manager also sets, the user's value is dropped. Otherwise a worker
-could report under a wrong name. Dropping it also keeps the names in the list unique, as a strategic merge patch
-requires.
+could send its reports under a wrong name. Dropping the user's value also keeps the variable names unique, which a
+strategic merge patch requires.
 """
 
 from __future__ import annotations
@@ -23,7 +23,10 @@ POD_IP: Mapping[str, Any] = {"fieldRef": {"fieldPath": "status.podIP"}}
 
 
 def literal(text: str) -> str:
-    """Escape a variable's value or an argument, in which the kubelet would expand `$(NAME)` and reduce `$$` to `$`."""
+    """Escape a variable's value or a container argument, so that it reaches the container unchanged.
+
+    Without escaping, the kubelet would expand `$(NAME)` and reduce `$$` to `$`.
+    """
     return text.replace("$", "$$")
 
 
@@ -44,7 +47,7 @@ def kafka(supported: bool | None) -> dict[str, str]:
 
 
 def hard_example_mining(mining: HardExampleMining) -> dict[str, str]:
-    """Return the variables that say how a worker detects hard examples."""
+    """Return the variables that say how a worker detects hard examples (inputs that its model is unsure about)."""
     parameters = [{"key": pair.key, "value": pair.value} for pair in mining.parameters or ()]
     return {"HEM_NAME": mining.name, "HEM_PARAMETERS": msgspec.json.encode(parameters).decode()}
 

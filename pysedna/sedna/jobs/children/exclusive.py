@@ -1,7 +1,8 @@
 """Decides whether a new pod can run at the same time as the pod that it replaces. Does no I/O.
 
 A rolling update stops the old pod when the new pod is available. If the old pod holds something that the new pod needs,
-the new pod never becomes available. Such a Deployment therefore gets the strategy Recreate.
+such as a host port, the new pod never becomes available and the update is stuck. A Deployment with such pods gets the
+strategy Recreate instead.
 """
 
 from __future__ import annotations
@@ -39,7 +40,10 @@ def holds_exclusively(spec: Mapping[str, Any], labels: Mapping[str, str]) -> boo
 
 
 def lacks_room(pod: Object) -> bool:
-    """Return whether the kubelet or the scheduler reports that the node to which a pod is pinned is too full."""
+    """Return whether a pod cannot start because the node that it is pinned to lacks free resources.
+
+    Either the kubelet or the scheduler reports that in the pod's status.
+    """
     status, selector = pod.get("status") or {}, pod["spec"].get("nodeSelector") or {}
     rejections = [str(condition.get("message")) for condition in status.get("conditions") or ()]
     is_unschedulable = "kubernetes.io/hostname" in selector and any("Insufficient" in text for text in rejections)

@@ -1,8 +1,8 @@
 """Builds the init containers that run `pysedna.sedna.hub` for `hf://` URLs, and interprets their statuses.
 
-Each model has its own init container. Only that container gets the token and mounts the cache. The cache is a directory
-on the node, and each namespace has its own. The caches are below a system directory that pod templates may not mount,
-so a template cannot mount the cache of another namespace.
+Each model has its own init container. Only that container gets the token for the hub and mounts the model cache. The
+cache is a directory on the node, and each namespace has its own cache. The caches are below a system directory that pod
+templates are not allowed to mount, so a template cannot mount the cache of another namespace.
 """
 
 from __future__ import annotations
@@ -50,13 +50,17 @@ FAILURES: Mapping[int, Problem] = {
 
 @dataclass(frozen=True, slots=True)
 class HubDownloads:
-    """The download image, and the namespace whose node cache is used. Without a namespace, pods share no cache."""
+    """The settings for downloading models from a hub.
+
+    `image` is the image of the init containers. `namespace` selects the model cache that they mount from the node. If
+    `namespace` is None, each pod has a private cache instead.
+    """
 
     image: str = HUB_IMAGE
     namespace: str | None = None
 
     def volumes(self) -> list[dict[str, Any]]:
-        """Return the volume of the node's cache, if there is one."""
+        """Return a list with the hostPath volume of the node's model cache, or an empty list if none is used."""
         source = {"path": f"{NODE_CACHES}/{self.namespace}", "type": "DirectoryOrCreate"}
         return [{"name": CACHE_MOUNT["name"], "hostPath": source}] if self.namespace else []
 
@@ -85,15 +89,15 @@ def is_hub_download(container: Mapping[str, Any]) -> bool:
 
 
 def uses_node_cache(pod_spec: Mapping[str, Any]) -> bool:
-    """Return whether a pod mounts the cache of its node."""
+    """Return whether a pod mounts the directory in which its node caches models from a hub."""
     return any(volume.get("name") == CACHE_MOUNT["name"] for volume in pod_spec.get("volumes") or ())
 
 
 def with_hub_settings(download: dict[str, Any], containers: Sequence[Mapping[str, Any]], worker: str) -> dict[str, Any]:
     """Return a hub download container with the endpoint, certificate and proxy variables of the worker's `containers`.
 
-    :param worker: a name that is the same for all pods of the worker. The cache keeps the latest revision of the model
-        for each such name.
+    :param worker: a name that identifies the worker, and is the same for all its pods. For each such name, the node's
+        model cache keeps the revision of the model that was downloaded last.
     """
     given = {variable.get("name"): variable for container in containers for variable in container.get("env") or ()}
     settings = [variable for name, variable in given.items() if _SETTINGS.fullmatch(str(name))]
@@ -112,8 +116,8 @@ def downloaded_commits(pod: Object) -> dict[str, Report]:
 def has_other_commit(pod: Object, manifest: Mapping[str, Any]) -> bool:
     """Return whether a pod has downloaded a different commit than the URL in its desired manifest specifies.
 
-    The first pods of a run each resolve the branch themselves, so they get different commits if the branch moves in
-    the meantime.
+    The first pods of a job each ask the hub which commit the branch points to. If the branch moves between their
+    requests, the pods get different commits.
     """
     reports = _reports(pod)
     return any(
@@ -124,7 +128,7 @@ def has_other_commit(pod: Object, manifest: Mapping[str, Any]) -> bool:
 
 
 def _reports(pod: Object) -> dict[str | None, Report]:
-    """Return the reports of the downloads that have succeeded, by the names of their containers."""
+    """Return the parsed termination message of each hub download that has succeeded, by container name."""
     return {
         status["name"]: report
         for status in filter(is_hub_download, (pod.get("status") or {}).get("initContainerStatuses") or ())

@@ -1,6 +1,6 @@
 """A job as its controller sees it: the stored object, the decoded spec with its limits, and the undecoded status.
 
-The status is not decoded, because other writers (local controllers, older managers) may put anything there.
+The status is not decoded, because other writers (local controllers, older managers) might put anything there.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ RETRIES = 6  # the default backoffLimit of a Kubernetes Job
 
 @dataclass(frozen=True, slots=True)
 class Job(Generic[S]):
-    """One object of a Sedna kind."""
+    """One stored Sedna job or service, with its decoded spec."""
 
     object: Object
     kind: str

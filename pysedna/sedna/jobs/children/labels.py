@@ -1,8 +1,8 @@
 """The metadata of children: labels, the spec hash and annotations.
 
-The labels with the job's name, the job's UID and the worker's type are the same as in upstream Sedna. They select the
-pods of a worker. We add the *spec hash*, which is a hash of the parts of the spec that determine the child (see
-`spec_hash`). We also record the generation of the job for which the child was created.
+The labels with the job's name, the job's UID and the worker's type are the same as in upstream Sedna. These labels
+select the pods of a worker. We add a label with the *spec hash*, which is a hash of the parts of the job's spec that
+determine the child (see `spec_hash`). An annotation records the generation of the job for which the child was created.
 
 Ownership is determined by the controller reference, not by labels. A pod whose labels have the job's name but another
 UID may still be running for an earlier job of the same name. The controller waits for such pods and never changes them.

@@ -30,8 +30,8 @@ def attempt_of(pod: str, first: str) -> int:
 def deployment_name(service: str, worker_type: str, index: int | None = None) -> str:
     """Return the name of the Deployment that runs one worker of a service.
 
-    Upstream Sedna runs workers that have an index as bare pods. We name their Deployments so that the pod names have
-    the same prefix as in upstream Sedna.
+    A worker has an index if there can be several workers of its type. Upstream Sedna runs such workers as pods without
+    a Deployment. We choose the names of their Deployments so that the pod names have the same prefix as upstream.
     """
     return f"{service}-deployment-{worker_type}" if index is None else f"{service}-{worker_type}-{index}"
 
@@ -47,7 +47,10 @@ def service_name(job: str, worker_type: str) -> str:
 
 
 def service_host(name: str, namespace: str) -> str:
-    """Return the host name of a Service. The cluster domain is omitted, so that EdgeMesh can resolve the name too."""
+    """Return the host name of a Service.
+
+    The cluster domain is omitted, so that EdgeMesh (the service mesh of KubeEdge) can resolve the name too.
+    """
     return f"{name}.{namespace}"
 
 

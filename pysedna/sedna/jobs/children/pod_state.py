@@ -1,7 +1,8 @@
 """What the status of a pod says about its worker: whether it runs or has ended, and what keeps it from running.
 
 The phase of a pod that is being deleted is ignored: its containers are being stopped, and the kubelet may report them
-as failed or as succeeded. Likewise, a pod that the kubelet has stopped counts as failed, whatever its exit codes are.
+as failed or as succeeded. A pod that the kubelet itself has stopped, for example in an eviction, counts as failed
+whatever its exit codes are.
 See https://kubernetes.io/docs/concepts/workloads/pods/disruptions/#pod-disruption-conditions.
 """
 
@@ -55,7 +56,7 @@ def is_active(pod: Object) -> bool:
 def may_run(pod: Object) -> bool:
     """Return whether containers of the pod may be running or may still start.
 
-    That is the case until the kubelet reports the phase Succeeded or Failed. A Deployment with the strategy Recreate
+    Containers may run until the kubelet reports the phase Succeeded or Failed. A Deployment with the strategy Recreate
     uses the same test when it waits for its old pods.
     """
     return (pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")
@@ -72,8 +73,8 @@ def pod_problem(pod: Object) -> Problem | None:
 def pending_message(pod: Object) -> str:
     """Return a sentence that says why a pod has no containers yet, or "" once a kubelet has accepted the pod.
 
-    A pod with a `nodeName` in its template bypasses the scheduler. If that node does not exist, no pod condition says
-    so, which is why the message suggests checking the node.
+    A pod with a `nodeName` in its template bypasses the scheduler. If that node does not exist, no pod condition
+    reports the mistake. The returned message therefore suggests checking the node.
     """
     status = pod.get("status") or {}
     if pod_state(pod) is not PodState.WAITING or status.get("startTime") or pod_problem(pod) is not None:

@@ -16,7 +16,8 @@ from pysedna.sedna.jobs.children.environment import Variable, merge_variables
 from pysedna.sedna.jobs.children.job import Job
 from pysedna.sedna.jobs.children.storage import Storage
 
-# These annotations are removed from pods. A pod that had one would be neither replaced nor deleted with its job.
+# These annotations are not copied from the template to the pod. With either annotation, the pod would never be
+# replaced, and it would not be deleted with its job.
 _KEEP = ("pysedna.io/keep", "helm.sh/resource-policy")
 
 
@@ -48,7 +49,7 @@ def pod_template(
 ) -> dict[str, Any]:
     """Return the template of a worker's pods: `template` (see `with_defaults`) with labels, environment and storage.
 
-    :param cache_user: the name under which the node's cache keeps the worker's models.
+    :param cache_user: the name under which the node's model cache keeps the models that this worker has downloaded.
     """
     metadata = template.get("metadata") or {}
     kept = {name: metadata[name] for name in ("annotations", "finalizers") if metadata.get(name)}

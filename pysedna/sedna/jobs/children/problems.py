@@ -41,14 +41,20 @@ AUTOSCALING_UNAVAILABLE = "AutoscalingUnavailable"
 
 @dataclass(frozen=True, slots=True)
 class Problem:
-    """`reason` is one of the constants above. `message` says what is wrong and what to change."""
+    """Something that keeps the workers of a job from running.
+
+    `reason` is a single word for programs, such as "ModelNotFound". `message` says what is wrong and what to change.
+    """
 
     reason: str
     message: str
 
 
 def combine(results: Iterable[Problem | None]) -> Problem | None:
-    """Merge problems into one that has the first reason and all distinct messages. Return None if there are none."""
+    """Merge problems into one Problem, or return None if there are no problems.
+
+    The result has the reason of the first problem, and the messages of all problems without duplicates.
+    """
     problems = [problem for problem in results if problem is not None]
     if not problems:
         return None
@@ -70,6 +76,9 @@ def of_failed_write(write: FailedWrite) -> Problem | None:
 
 
 def no_autoscaling(names: Iterable[str]) -> Problem | None:
-    """Return the problem to report for these autoscalers if the cluster does not serve autoscaling/v2."""
+    """Return the problem that the named autoscalers cannot be created, or None if `names` is empty.
+
+    Call this function for the desired autoscalers if the cluster does not serve autoscaling/v2.
+    """
     detail = "the cluster does not serve autoscaling/v2; remove hpa"
     return combine(Problem(AUTOSCALING_UNAVAILABLE, f"cannot create {name}: {detail}") for name in names)

@@ -104,7 +104,10 @@ def read_dataset(obj: Object) -> Dataset | Problem:
 
 
 def storage_of(inputs: Sequence[Input], found: ResolvedReferences) -> Storage | Problem:
-    """Return the storage that a pod needs for its inputs, or one Problem that covers all unusable references."""
+    """Return the volumes, mounts, variables and init containers with which a pod gets its inputs.
+
+    If any Model, Dataset or Secret is unusable, return one Problem that covers all the unusable objects instead.
+    """
     sources = [_source(input_, found) for input_ in inputs]
     wrong = [source for source in sources if isinstance(source, Problem)]
     usable = [source for source in sources if not isinstance(source, Problem)]

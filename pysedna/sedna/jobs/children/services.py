@@ -7,7 +7,7 @@ from typing import Any
 from pysedna.sedna.jobs.children import labels, names
 from pysedna.sedna.jobs.children.job import Job
 
-PORT_NAME = "tcp-0"  # EdgeMesh requires port names of the form `<protocol>-<suffix>`
+PORT_NAME = "tcp-0"  # EdgeMesh, the service mesh of KubeEdge, requires port names of the form `<protocol>-<suffix>`
 
 
 def service(job: Job[Any], worker_type: str, port: int) -> dict[str, Any]:

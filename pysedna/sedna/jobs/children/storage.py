@@ -1,13 +1,16 @@
 """How a worker gets its models and data: host paths, downloads before it starts, and credentials.
 
 URLs have the same meaning as in upstream Sedna. A URL without a scheme is a path on the node, which is mounted below
-`/home/data`. If the input asks for a download, an init container downloads `s3`, `http` and `https` URLs to
-`/downloads`. The same goes for `hf` URLs, which upstream does not support. All other URLs are passed to the worker.
+`/home/data`. If the worker's `Input` asks for a download, an init container downloads `s3`, `http` and `https` URLs to
+`/downloads`. `hf` URLs, which upstream does not support, are downloaded in the same way. All other URLs are passed to
+the worker unchanged.
 
-This module is safer than upstream in several ways. Only allowed host paths are mounted. As in upstream, a worker gets
-the parent directory of a path. But if that directory is not allowed (as for `/model`, whose parent is `/`), or if the
-path ends with a slash, only the path itself is mounted. Volume names contain a hash of the path, so they are unique,
-and each path is mounted once. S3 keys stay in their Secret and do not appear in the pod spec.
+This module is safer than upstream in several ways:
+
+- Only allowed host paths are mounted. As in upstream, we normally mount the parent directory of a path. But only the
+  path itself is mounted if it ends with a slash, or if its parent is not allowed (such as `/`, the parent of `/model`).
+- Volume names contain a hash of the path, so the names are unique. Each path is mounted only once.
+- S3 access keys stay in their Secret and do not appear in the pod spec.
 """
 
 from __future__ import annotations
@@ -47,7 +50,7 @@ _DEFAULT_HUB = HubDownloads()
 
 @dataclass(frozen=True, slots=True)
 class Credential:
-    """A Secret with the keys of an S3 store, and the address of that store."""
+    """The name of a Secret with the access keys for an S3 store, and the address of that store."""
 
     secret: str
     endpoint: str
@@ -94,7 +97,7 @@ class Storage:
 class _Location:
     """Where the worker finds the data of one StorageLocation, and how the data gets there.
 
-    :param host_path: the path on the node to mount. It may be a file unless `is_directory` is set.
+    :param host_path: the path on the node to mount. Unless `is_directory` is set, the path might be a file.
     :param fetch: the URL to download, and the destination.
     :param hub_directory: the directory into which the files of a model from a hub are downloaded.
     """
@@ -125,7 +128,7 @@ def credential(secret: str, annotations: Mapping[str, str]) -> Credential | Prob
 
 
 def needs_credential(url: str, *, indirect: bool = False) -> bool:
-    """Return whether access to this URL may need S3 keys."""
+    """Return whether reading or writing this URL might need S3 access keys."""
     return indirect or url.lower().startswith("s3://")
 
 
@@ -142,7 +145,7 @@ def storage(
 ) -> Storage | Problem:
     """Return the storage that a pod needs for these sources, or a Problem if one of them is unusable.
 
-    :param image: the image of the init container that downloads.
+    :param image: the image of the init container that downloads `s3`, `http` and `https` URLs.
     """
     places: list[tuple[StorageLocation, _Location]] = []
     for source in sources:
@@ -150,7 +153,8 @@ def storage(
         if isinstance(place, Problem):
             return place
         if place.hub_directory and any(other.hub_directory == place.hub_directory for _, other in places):
-            # Two Models can select different files of the same revision, so each gets its own directory.
+            # Another Model of this worker uses the same repository and revision. The two Models can select different
+            # files, so each Model gets its own directory.
             place = _numbered(place, len(places))
         places.append((source, place))
     inside = _credentials(source for source, place in places if place.fetch is None)
@@ -284,9 +288,10 @@ def _invalid(source: StorageLocation, why: str) -> Problem:
 
 
 def _credentials(sources: Iterable[StorageLocation]) -> list[Variable] | Problem:
-    """Return the variables with the S3 keys for these sources.
+    """Return the environment variables with the S3 access keys for these sources.
 
-    A container can hold the keys of only one store. If two Secrets are for the same store, the first Secret is used.
+    A container can hold the access keys of only one store, so a Problem is returned if the sources need two stores. If
+    two Secrets are for the same store, the first Secret is used.
     """
     chosen: Credential | None = None
     for source in sources:

@@ -1,7 +1,7 @@
 """The types with which a kind of job describes its workers.
 
-A kind lists the workers of a job once per reconcile. Everything else is computed from that list: names, manifests,
-references to Models and Datasets, checks, and in the end the status.
+Each kind of job has a function that lists the workers of a job, which is called once per reconcile. Everything else is
+computed from that list: names, manifests, references to Models and Datasets, checks, and finally the status.
 """
 
 from __future__ import annotations
@@ -20,10 +20,9 @@ class Input:
     """A Model, a Dataset or a URL that a worker reads or writes.
 
     `variable` is the environment variable that tells the worker the location. If several inputs have the same variable,
-    its value lists all their locations. `secret` is the name of the Secret with the keys for the URL. A Model or
-    Dataset has its own URL and Secret, which are used unless `url` and `secret` are given. With `download`, the data is
-    downloaded before the worker starts. `download="index"` means that the URL points to a file that lists what to
-    download.
+    its value lists all their locations. `secret` is the name of the Secret with the credentials for the URL. A Model or
+    Dataset has its own URL and Secret, which `url` and `secret` override. With `download`, the data is downloaded
+    before the worker starts. `download="index"` means that the URL points to a file that lists what to download.
     """
 
     variable: str
@@ -44,17 +43,19 @@ class Worker:
     :param environment: the variables that Sedna's worker library expects, except for the variables of the inputs.
     :param inputs: the Models, Datasets and URLs that the worker reads or writes.
     :param index: the worker's number among the workers of its type, if there can be several.
-    :param replicas: in a service, the number of pods of the worker. With None, the user or an autoscaler sets it.
-    :param port: the port on which the worker listens. If it is set, a Service is created for all workers of this type.
-    :param exclusive: stop the worker before its replacement starts, because the two would read the same camera.
-    :param at_edge: send the job to the local controller on the worker's node. This also has the effect of `exclusive`.
+    :param replicas: the number of the worker's pods, if the worker runs as a Deployment. With None, the user or an
+        autoscaler sets the number.
+    :param port: the port on which the worker listens. If it is set, one Service is created for all workers of this
+        type.
+    :param exclusive: stop the worker before its replacement starts, for example because both would read one camera.
+    :param at_edge: send the job to the local controller on the worker's node. `at_edge` implies `exclusive`.
     :param host_network: use the network of the node, whatever the template says.
     :param independent: do not replace this worker's pod when another worker of the job changes.
     :param must_succeed: the job is complete when all workers that have this flag have succeeded.
-    :param adoptable: a pod that Sedna's Global Manager has started for this worker may keep running.
-    :param shape: additional parts of the spec whose change causes the worker to be replaced. A change of the template
-        or of the inputs always replaces the worker. A change of `environment` does not, so upgrading the manager
-        restarts no worker.
+    :param adoptable: whether a pod that Sedna's Global Manager has started for this worker is allowed to keep running.
+    :param shape: any additional values from the spec. When these values change, the worker is replaced. A change of
+        the template or of the inputs always replaces the worker. A change of `environment` does not, so that a new
+        version of the manager can set different variables without restarting workers.
     :param autoscaling: the limits of a HorizontalPodAutoscaler for the worker's Deployment.
     """
 

@@ -1,6 +1,7 @@
 """Derives the children of a job from its workers: their names, their manifests, and checks that they can run.
 
-A job that runs to completion has one pod per worker. A service has one Deployment per worker.
+A job that runs to completion has one pod per worker. A Sedna service has one Deployment per worker. We call that pod or
+Deployment the worker's *workload*.
 """
 
 from __future__ import annotations
@@ -35,8 +36,8 @@ Children: TypeAlias = Mapping[GroupVersionKind, Mapping[str, Mapping[str, Any]]]
 class Workload:
     """The pod or Deployment that runs a worker.
 
-    `template` is the worker's template with defaults filled in. A live object is out of date if its spec hash differs
-    from `spec_hash`.
+    `template` is the worker's template with defaults filled in. `spec_hash` is a hash of the parts of the job's spec
+    that determine the worker. A live pod or Deployment is out of date if it is labeled with a different hash.
     """
 
     kind: GroupVersionKind
@@ -75,8 +76,9 @@ def child_names(job: Job[Any], workers: Iterable[Worker], kind: GroupVersionKind
 def workloads_of(job: Job[Any], workers: Iterable[Worker], kind: GroupVersionKind) -> list[Workload]:
     """Return the pods or Deployments that run the workers.
 
-    Each Deployment has its own spec hash, so a change to one worker does not restart the other workers. Pods share one
-    spec hash, so a change to one worker replaces all of them. The pod of an `independent` worker has its own hash.
+    A worker is replaced when its spec hash changes. Each Deployment has its own spec hash, so a change to one worker
+    does not restart the other workers. Workers that run as plain pods share one spec hash, so a change to one worker
+    replaces all of them. As an exception, the pod of an `independent` worker has its own hash.
     """
     restart_policy = "OnFailure" if kind == POD else None
     templates = [
@@ -136,7 +138,10 @@ def _check_restart_policy(workload: Workload) -> Problem | None:
 def manifests(
     job: Job[Any], workloads: Iterable[Workload], found: ResolvedReferences
 ) -> tuple[Children, dict[str, Problem]]:
-    """Return the manifests of a job's children, and the problem of each workload that cannot be created, by name."""
+    """Return the manifests of a job's children, and the problems of the workloads that cannot be created.
+
+    The problems are keyed by the name of the workload.
+    """
     children: dict[GroupVersionKind, dict[str, Mapping[str, Any]]] = {
         SERVICE: {},
         DEPLOYMENT: {},
@@ -160,7 +165,10 @@ def manifests(
 
 
 def cache_user(job: Job[Any], worker: Worker) -> str:
-    """Return the name under which a node's cache keeps the models of a worker. Editing the job does not change it."""
+    """Return the name under which a node's model cache keeps the models of a worker.
+
+    The name stays the same when the job is edited.
+    """
     return f"{job.kind}/{job.name}/{worker.type}"
 
 

@@ -1,4 +1,4 @@
-"""Finds mistakes that would make a local controller crash or wait forever, and says what to change. Does no I/O."""
+"""Finds mistakes in learning jobs that would make a local controller crash or wait forever. Does no I/O."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def check_references(job: Job[Any], workers: Sequence[Worker], found: ResolvedRe
     if problem := check_exist(inputs_of(workers), found):
         return problem
     # Check the host paths of all Models and Datasets, even if no worker mounts them. The local controller reads and
-    # writes these paths itself, and it has access to all files on its node.
+    # writes these paths itself, and it has access to all files on its node. A job could otherwise reach any file.
     for kind, objects in (("Dataset", found.datasets), ("Model", found.models)):
         for name, obj in objects.items():
             if not isinstance(obj, Problem) and (rejection := found.host_paths.check_url(obj.spec.url)):
@@ -57,7 +57,7 @@ def check_references(job: Job[Any], workers: Sequence[Worker], found: ResolvedRe
 
 
 def _check_locations(spec: LearningSpec, dataset: Dataset, found: ResolvedReferences) -> Problem | None:
-    """Check that the local controller can read the Dataset and write to `outputDir` and the Models.
+    """Check that the local controller can read the Dataset, and can write to `outputDir` and to the Models' URLs.
 
     The local controller reads with the Dataset's credentials. It always writes with the job's credentials, even when
     it writes to a Model.
@@ -87,7 +87,8 @@ def check_upload(job: Job[Any], found: ResolvedReferences) -> Problem | None:
 
     The bug affects a txt Dataset on the node's disk in a job whose `outputDir` is in S3. The local controller
     normalizes the upload URL of the samples as if it were a path, which turns `s3://bucket` into `s3:/bucket`. The
-    upload then fails without a report. The job is still sent to the node, because a fixed local controller can run it.
+    upload then fails, and the local controller does not report the failure. The job is still sent to the node, because
+    a local controller in which the bug is fixed can run the job.
     """
     spec: LearningSpec = job.spec
     dataset = found.datasets.get(spec.dataset.name)
@@ -104,9 +105,10 @@ def check_upload(job: Job[Any], found: ResolvedReferences) -> Problem | None:
 
 
 def check_results(job: Job[Any], found: ResolvedReferences) -> str:
-    """Return why a result of this round cannot be used, or an empty string if all results are usable.
+    """Return why the training or evaluation result of the current round is unusable, or "" if all results are usable.
 
-    Earlier results are checked again in each later state, because another manager may have accepted them.
+    The result of a finished stage is checked again in the later stages of the round. The job may have been moved past
+    that stage by a different manager, which accepted the result.
     """
     stage, type = state(job.conditions)
     if type == stages.FAILED or (stage, type) == (stages.DEPLOY, stages.COMPLETED):

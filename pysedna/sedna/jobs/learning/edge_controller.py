@@ -1,11 +1,13 @@
 """Tells local controllers about learning jobs, and notices when they do not answer.
 
-The local controller on the node of the Dataset starts the stages. It gets the job with its Dataset and its Models. The
-local controllers on the nodes of other workers only relay reports. To *claim* an object for a node means to tell the
-EdgeSink that the node must have the object.
+The local controller on the node of the Dataset starts the stages (Train, Eval and Deploy). That local controller gets
+the job with its Dataset and its Models. The local controllers on the nodes of other workers only relay reports. To
+*claim* an object for a node means to tell the EdgeSink, which delivers objects to nodes, that the node must have the
+object.
 
-The timeout for an answer runs only while an answer could arrive: the node is connected and has received the job, and
-the manager is running and can reach the API server. After any interruption, the timeout starts again from zero.
+The timeout for a node's answer runs only while an answer could arrive. The node must be connected and must have
+received the job. The manager must be running and able to reach the API server. After any interruption, the timeout
+starts again from zero.
 """
 
 from __future__ import annotations
@@ -42,15 +44,23 @@ from pysedna.sedna.jobs.reconcile.controller import add_job_controller
 from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 from pysedna.sedna.jobs.reconcile.watches import ByJob, watches_of
 
-ANSWER_SECONDS = 90.0  # a local controller answers within 10 s, or within 35 s after a replay (see `edge.learning`)
-HOT_UPDATE_SECONDS = 600.0  # the time for an inference worker to load a new model, after it has noticed the model
-RESULT_SECONDS = 60.0  # the time for the result to arrive after a worker has succeeded
-CHECK_SECONDS = 15.0  # the interval between checks for an answer; a gap twice as long counts as an interruption
+# How long to wait for a local controller to start a stage. It normally answers within 10 s. It needs up to 35 s if it
+# must first collect the samples again (see `EdgeObject.replay`).
+ANSWER_SECONDS = 90.0
+HOT_UPDATE_SECONDS = 600.0  # how long a running inference worker is given to load a new model that it has noticed
+RESULT_SECONDS = 60.0  # how long we wait for a worker's result after the worker's pod has succeeded
+# The interval between checks for a node's answer. If two checks are at least twice as far apart, the manager was
+# interrupted, and the timeout for the answer starts again.
+CHECK_SECONDS = 15.0
 
 
 @dataclass(frozen=True, slots=True)
 class _ExpectedReport:
-    """A report that a node must send within `seconds`. `reason` and `omission` describe the failure if it is late."""
+    """A report that a node must send within `seconds`.
+
+    If the report is late, the stage fails. `reason` is then the reason of the Failed condition, and `omission` is the
+    part of its message that says what the node has not done.
+    """
 
     node: str
     seconds: float
@@ -103,13 +113,15 @@ class LearningClaims:
         self._sink.claim(Key(self._kind.name.lower(), key.namespace, key.name), {})
 
     def reconcile(self, obj: dict[str, Any], context: Context, *, is_paused: bool = False) -> Result | None:
-        """Claim the job for the nodes that need it, unless the job's state is about to change.
+        """Tell the EdgeSink which nodes need the job, unless the job's state is about to change.
 
-        A paused job is claimed too, so that its nodes still know its state. But edits made during the pause are not
-        sent, and no timeout runs.
+        A paused job is sent too, so that its nodes still know its state. But edits made during the pause are not sent,
+        and the timeout for a node's answer does not run.
         """
         seen = Object.from_dict(obj)
-        timer = self._timers.pop(seen.key, None)  # `_expect` puts the timer back, so any early return resets it
+        # Remove the timer of the wait for a node's answer. Only `_expect` stores it again, so any earlier return from
+        # this method resets the timer.
+        timer = self._timers.pop(seen.key, None)
         if is_paused and obj["status"].get("observedGeneration") != seen.generation:
             return None
         job = read_job(seen, self._kind.spec)
@@ -125,8 +137,9 @@ class LearningClaims:
         if self._kind.check(job) or check_references(job, workers, found):
             self._sink.claim(Key.of(seen), {})
             return None
-        # Completed and Ready normally last only until the next reconcile, so they are not sent. But a Ready with a
-        # reason is blocked and must be sent. A node that still saw Train/Waiting would keep consuming samples.
+        # The states Completed and Ready normally last only until the next reconcile, so the job is not sent to the
+        # nodes in these states. But if a Ready condition has a reason, something blocks the stage, and the job must be
+        # sent. Otherwise the node would still see Train/Waiting and would keep consuming samples.
         _, type = state(job.conditions)
         if type == stages.COMPLETED or (type == stages.READY and not job.conditions[-1].get("reason")):
             return None
@@ -173,7 +186,8 @@ class LearningClaims:
     def _nodes_of_workers(self, job: Job[Any]) -> list[str]:
         """Return the nodes of the workers that send reports.
 
-        These are the worker of the current stage and, if hot updates are enabled, the inference worker.
+        The worker of the current stage sends reports. So does the inference worker, if the job has hot updates enabled
+        (the worker loads new models without restarting).
         """
         stage, type = state(job.conditions)
         types = [stage.lower()] if type in stages.AT_WORK else []
@@ -182,7 +196,10 @@ class LearningClaims:
         return [node for type in types if (node := node_name(self._pod(job, type)))]
 
     def _pod(self, job: Job[Any], type: str) -> Object | None:
-        """Return the pod of a worker. The pod is found by its labels, because an adopted pod has a random name."""
+        """Return the pod of the worker of the given type, or None.
+
+        The pod is found by its labels, because a pod that was adopted from Sedna's Global Manager has a random name.
+        """
         pods = self._by_job.find(POD, job.object.key)
         here = (pod for pod in pods if pod.controller is not None and pod.controller.uid == job.uid)
         return next((pod for pod in here if labels.worker_of(pod.labels, job.kind) == (type, "0")), None)
@@ -205,15 +222,16 @@ class LearningClaims:
     def _expect(
         self, job: Job[Any], expected: _ExpectedReport, timer: _Timer | None, context: Context
     ) -> Result | None:
-        """Let the stage fail if the answer is overdue."""
+        """Wait for a node's report: requeue the job until the report is overdue, and then fail the current stage."""
         key, now = job.object.key, self._clock.now()
         delivered = self._sink.delivered_since(expected.node, Key.of(job.object))
         if delivered is None:
             return Result(requeue_after=CHECK_SECONDS)
         started = now
         if timer is not None and timer.expected == expected:
-            # This request raises if the API server is unreachable, which resets the timer. The answer may already
-            # have arrived, and only be waiting to be written to the status.
+            # Check that the API server is reachable. If it is not, the node's answer may already have arrived and only
+            # be waiting to be written to the status, so the stage must not fail. This request then raises an exception,
+            # which resets the timer.
             context.client.resource(self._kind.resource).get(key)
             if self._clock.now() - timer.checked < 2 * CHECK_SECONDS:
                 started = max(timer.started, delivered)
@@ -245,7 +263,7 @@ class LearningClaims:
 
 
 def _with_obstacle(conditions: Sequence[Condition], *, obstacle: str | None) -> Sequence[Condition]:
-    """Return the conditions with the reason why the job cannot be sent to a node.
+    """Return the conditions with `obstacle`, which says why the job cannot be sent to a node, in the last condition.
 
     If the job controller has already reported a problem of its own, that problem is kept.
     """

@@ -1,7 +1,8 @@
 """Converts the conditions that Sedna's Global Manager has written, so that a job continues from its current state.
 
-Sedna's manager only ever appends conditions, and it does not count rounds or samples. We derive the round from the last
-Train/Ready condition. The number of used samples exists only in the memory of the local controller, so we estimate it.
+Sedna's manager only ever appends conditions, and it does not count rounds or samples. We derive the number of the
+round from the last Train/Ready condition. The number of samples that earlier rounds have used exists only in the memory
+of the local controller, so we estimate that number.
 
 Sedna's manager also stores whatever nodes report without checking it. The data in its conditions is therefore validated
 in the same way as a new report. The functions here do no I/O.
@@ -50,7 +51,7 @@ _RESULT_DUE = {(TRAIN, COMPLETED): TRAIN, (EVAL, WAITING): TRAIN, (EVAL, COMPLET
 
 
 def is_inherited(conditions: Sequence[Condition]) -> bool:
-    """Return whether Sedna's manager has begun the current round."""
+    """Return whether the current round was started by Sedna's Global Manager rather than by this manager."""
     return bool(conditions) and data_of(newest(conditions, TRAIN, WAITING)).keys() <= _REPORTED
 
 
@@ -86,7 +87,7 @@ def convert(snapshot: JobSnapshot, inputs: RoundInputs, pod: Object | None) -> C
     origin = {"dataset": inputs.dataset, "basis": inputs.basis, "models": base_models(conditions)}
     stores = {"store": inputs.store, "modelStore": inputs.store}
     added: dict[tuple[str, str], dict[str, Any]] = {
-        # `start` is 1 because the round under Sedna's manager counts as the first start.
+        # `start` counts how often a round was started over. It is 1, because Sedna's manager has already started once.
         (TRAIN, WAITING): {**before, **origin, **stores, "start": 1, "failures": 0},
         (TRAIN, READY): {"samples": used},
         (TRAIN, STARTING): {"samples": used},
@@ -101,9 +102,9 @@ def convert(snapshot: JobSnapshot, inputs: RoundInputs, pod: Object | None) -> C
 def _screen(
     conditions: Sequence[Condition], job: Job[Any], found: ResolvedReferences
 ) -> tuple[list[Condition], dict[int, str]]:
-    """Return the conditions with only the data that a node may report.
+    """Return the conditions without any data that a node is not allowed to report, and the errors that were found.
 
-    The second result maps the index of each condition whose data was rejected to the reason.
+    The errors map the index of each condition whose data was rejected to the reason for the rejection.
     """
     urls = {name: model.spec.url for name, model in found.models.items() if isinstance(model, Model)}
     trusted = {"spec": job.object.to_dict()["spec"]}
@@ -134,12 +135,13 @@ def _compact(conditions: Sequence[Condition]) -> list[Condition]:
 
 
 def _resume(conditions: list[Condition], pod: Object | None, now: str) -> list[Condition]:
-    """Correct the state of the current round where the two managers differ."""
+    """Adjust the last condition of the current round in those states that Sedna's manager uses differently."""
     stage, type = state(conditions)
     due = _RESULT_DUE.get((stage, type))
     if due is not None and not models_of(newest(conditions, due, COMPLETED), "output"):
         return put(conditions, due, RUNNING, now)  # the pod has succeeded, but its report is still on the way
-    # Repeat the deployment: the local controller may have copied the model into its own container, not onto the node.
+    # Deploy the model again. Under Sedna's manager, the local controller may have copied the model into the file system
+    # of its own container instead of onto the node.
     if (stage, type) == (DEPLOY, READY):
         return put(conditions[:-1], DEPLOY, WAITING, now)
     if (stage, type) == (DEPLOY, STARTING):
@@ -158,8 +160,9 @@ def _reads_input(pod: Object, ready: Condition) -> bool:
 def _smallest_round(job: Job[Any]) -> int:
     """Return the smallest number of new samples that triggers a training.
 
-    The current round has at least this many new samples, so the caller does not count them as used. As a result, the
-    round's evaluation gets the newest samples, and the round is triggered again if it fails.
+    The current round has at least this many new samples. When the caller estimates how many samples earlier rounds have
+    used, it subtracts this number from the total. The newest samples thus count as unused, so the round's evaluation
+    gets them, and they trigger the round again if it fails.
     """
     threshold = max(0.0, job.spec.train_spec.trigger.condition.threshold)
     needed: float = (threshold + 1) / (job.spec.dataset.train_prob or 1)

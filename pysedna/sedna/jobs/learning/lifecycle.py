@@ -1,8 +1,9 @@
-"""The lifecycle of jobs that learn in rounds. Does no I/O.
+"""Decides which pods a learning job needs in each state of its rounds, and computes its status. Does no I/O.
 
-A job has at most one pod each for training, evaluation and inference, and the names of these pods never change. So two
-training pods never run at once, and the logs of the last training are kept until the next training starts. The state
-transitions are in the module `rounds`.
+A job has at most one pod each for training, evaluation and inference, and the names of these pods never change. A new
+training pod can thus be created only after the previous training pod is deleted, so two training pods never run at
+once. The logs of the last training are kept until the next training starts. The state transitions are in the module
+`rounds`.
 """
 
 from __future__ import annotations
@@ -52,22 +53,26 @@ from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, old_wor
 
 WAITING_FOR_SAMPLES, WAITING_FOR_NODE, DATASET_SHRUNK = "WaitingForSamples", "WaitingForNode", "DatasetShrunk"
 WAITS = (WAITING_FOR_SAMPLES, WAITING_FOR_NODE, DATASET_SHRUNK, AWAY_FROM_DATASET)
-"""Reasons that a job reports while nothing blocks its workers. Any other reason takes precedence over these."""
+"""The reasons that a job reports while nothing blocks its workers.
+
+If a job has one of these reasons and also a different problem, the status shows the different problem.
+"""
 
 
 class LearnsInRounds(Lifecycle):
-    """One pod for inference, and one pod for the current stage. Each pod is replaced independently."""
+    """Runs one pod for inference, and one pod for the current stage. Each pod is replaced independently."""
 
     def plan(self, snapshot: JobSnapshot) -> Plan:
         """Plan to create the workers that should run now, and to remove the workers whose stage is over.
 
-        The inference worker starts even if an object is missing that only training or evaluation needs.
+        If a missing Model or Dataset is needed only for training or evaluation, the inference worker still starts.
         """
         if snapshot.problem is not None:
             return Plan(problem=snapshot.problem, adopt=False)
         job, workloads, found, observed = snapshot.job, snapshot.workloads, snapshot.references, snapshot.observed
         lacking = check_references(job, [workload.worker for workload in workloads], found)
-        # Wait until `status` has converted the conditions of Sedna's manager, because that may change the spec hashes.
+        # The conditions may still be in the format of Sedna's Global Manager. In that case, change no pod until the
+        # method `status` has converted the conditions, because the conversion may change the workers' spec hashes.
         if history.is_inherited(job.conditions):
             return Plan(problem=lacking, adopt=False)
         _, type = state(job.conditions)
@@ -130,7 +135,7 @@ class LearnsInRounds(Lifecycle):
 
 
 def round_inputs(job: Job[Any], workers: Iterable[Worker], found: ResolvedReferences) -> RoundInputs:
-    """Return RoundInputs with hashes of the Dataset and of everything else that local controllers use.
+    """Return RoundInputs with hashes of the Dataset, the Models and the parts of the spec that local controllers use.
 
     The result is empty if the Dataset or a Model is missing.
     """
@@ -155,7 +160,7 @@ def round_inputs(job: Job[Any], workers: Iterable[Worker], found: ResolvedRefere
 
 
 def _enough_samples_time(job: Job[Any], conditions: Sequence[Condition], found: ResolvedReferences) -> str | None:
-    """Return the time at which the number of samples first met the trigger.
+    """Return the time at which the Dataset first had enough new samples to trigger a training, or None.
 
     The job's status has to remember this time, because the Dataset records only when its count last changed.
     """
@@ -198,7 +203,11 @@ def _wait_reason(snapshot: JobSnapshot, conditions: Sequence[Condition]) -> Prob
 def _pods(
     snapshot: JobSnapshot, due: Sequence[Workload], manifests: desired_children.ByName, old: Sequence[Object]
 ) -> desired_children.ByName:
-    """Return the desired pods. The `old` pods are left out, and each workload in `due` is handled independently."""
+    """Return the desired pods of a learning job.
+
+    :param due: the workloads that should run now. Each is created or replaced independently of the others.
+    :param old: the pods that must be deleted, and so are left out of the result.
+    """
     job, observed, live = snapshot.job, snapshot.observed, snapshot.observed.of(POD)
     desired: dict[str, Mapping[str, Any]] = dict(live)
     for name in (workload.name for workload in due if workload.name in manifests):
@@ -208,8 +217,8 @@ def _pods(
         )
     for pod in old:
         desired.pop(pod.name, None)
-    # Delete old pods before creating new ones. If both happened at once, `apply_children` would keep an old pod for as
-    # long as a new pod is rejected.
+    # Delete old pods first, and create new pods in a later reconcile. If one call did both, `apply_children` would keep
+    # an old pod for as long as the API server rejects a new pod.
     deletes = any(name not in desired and pod.deletion_timestamp is None for name, pod in live.items())
     return {name: pod for name, pod in desired.items() if name in live or not deletes}
 
@@ -251,8 +260,8 @@ def _current_pod(snapshot: JobSnapshot) -> Object | None:
 def _failed_inference(due: Sequence[Workload], observed: Observed, now: str) -> tuple[list[Object], float | None]:
     """Return the failed inference pods to replace now, and the seconds to wait if it is too early to replace them.
 
-    The kubelet restarts containers, but not a pod that was evicted. An inference pod should run forever, so it counts
-    as failed however it has ended.
+    The kubelet restarts crashed containers, but it does not restart a pod that was evicted, so the controller has to
+    replace such a pod. An inference pod should run forever, so any inference pod that has ended counts as failed.
     """
     pods = [observed.of(POD).get(workload.name) for workload in due if workload.worker.type == INFERENCE]
     failed = [pod for pod in pods if pod is not None and not may_run(pod)]
@@ -294,7 +303,10 @@ def _revision(model: Model) -> str:
 
 
 def _mark_replaced_model(job: Job[Any], found: ResolvedReferences, inputs: RoundInputs) -> Sequence[Condition]:
-    """Return the conditions with the Model's current `_revision` recorded in a new Deploy/Ready condition."""
+    """Return the conditions with a record of the Model that is being replaced, if the job is in Deploy/Ready.
+
+    The record is the Model's current `_revision` (a hash of its UID and status), which `_model_status` needs later.
+    """
     model, conditions = _deployed_model(job, found), job.conditions
     if model is None or state(conditions) != (stages.DEPLOY, stages.READY) or not is_based_on(conditions, inputs):
         return conditions
@@ -304,13 +316,14 @@ def _mark_replaced_model(job: Job[Any], found: ResolvedReferences, inputs: Round
 def _model_status(job: Job[Any], found: ResolvedReferences) -> tuple[ObjectKey, Mapping[str, Any]] | None:
     """Return the patch that writes the metrics of a newly deployed model to the status of its Model.
 
-    The patch is returned only while the Model still has the `_revision` that the deployment replaced. Comparing
-    timestamps would not work, because the Model's timestamps come from the clocks of the API server and other managers.
+    When a job deploys a model, it records the Model's `_revision` (a hash of its UID and status). The patch is returned
+    only while the Model still has that revision, so newer metrics are never overwritten. Comparing timestamps instead
+    would not work, because the Model's timestamps come from the clocks of the API server and of other managers.
     """
     model, deployed = _deployed_model(job, found), newest(job.conditions, stages.DEPLOY, stages.READY)
     if model is None or deployed is None or data_of(deployed).get("replaces") != _revision(model):
         return None
-    # The deployment's report carries the training metrics. Use the metrics of the preceding evaluation instead.
+    # The report of the stage Deploy carries the metrics from training. Use the metrics of the preceding evaluation.
     evaluation = newest(job.conditions[: job.conditions.index(deployed)], stages.EVAL, stages.COMPLETED)
     metrics = status_metrics(next(iter(models_of(evaluation, "output")), {}).get("metrics"))
     if not metrics:
@@ -325,8 +338,9 @@ def _model_status(job: Job[Any], found: ResolvedReferences) -> tuple[ObjectKey, 
 def _overwrite_warning(job: Job[Any], found: ResolvedReferences) -> list[StatusEvent]:
     """Return a warning if deploying a model overwrites a file on the node.
 
-    The local controller copies between paths of a node without truncating the target, so a smaller model ends with
-    bytes of the old model. A lifelong job is not affected: its index file is a pickle, which marks its own end.
+    When the local controller copies a model between two paths on a node, it does not truncate the target file. If the
+    new model is smaller, the file still ends with bytes of the old model. A LifelongLearningJob is not affected,
+    because it deploys a pickle file, and pickle ignores any bytes after the end of its data.
     """
     spec = job.spec
     if not isinstance(spec, IncrementalLearningJobSpec) or state(job.conditions) != (stages.DEPLOY, stages.READY):

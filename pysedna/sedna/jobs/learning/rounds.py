@@ -1,32 +1,34 @@
 """The state machine for the rounds of a learning job: train, evaluate, deploy, and start again. Does no I/O.
 
-The state of a job is its last condition. `step` makes these transitions:
+The state of a job is the stage and the type of its last condition, such as Train/Waiting. `step` makes these
+transitions:
 
 | state | event | next state |
 | --- | --- | --- |
 | none | | Train/Waiting |
 | Train/Ready | the local controller has skipped a round | Train/Waiting, in the same round |
-| Train, Eval/Ready | the old pod is gone and a new one can be created | Starting |
-| Train, Eval/Starting | the pod runs | Running |
-| Train, Eval/Starting, Running | the pod has failed | Failed |
-| Train, Eval/Completed | the result is usable | Waiting, in the next stage |
-| from Train/Completed on | a result of the round is unusable ("unfit") | Failed |
-| Deploy/Ready | | Completed; with hot updates, Running |
-| Deploy/Starting, Running | there are no hot updates | Completed |
+| Ready in Train or Eval | the old pod is gone and a new pod can be created | Starting |
+| Starting in Train or Eval | the pod runs | Running |
+| Starting or Running in Train or Eval | the pod has failed | Failed |
+| Completed in Train or Eval | the result is usable | Waiting, in the next stage |
+| Train/Completed or any later state | a result of the round is unusable ("unfit") | Failed |
+| Deploy/Ready | | Running if hot updates are enabled, otherwise Completed |
+| Starting or Running in Deploy | hot updates are disabled | Completed |
 | Deploy/Completed | | Train/Waiting, in the next round |
-| any/Failed | the backoff has elapsed (see below) | Train/Waiting, in the same round |
+| Failed in any stage | the backoff has elapsed (see below) | Train/Waiting, in the same round |
 | any | the spec, the Dataset or a Model has changed | Train/Waiting, in the same round |
 
-After repeated unfit results, a failed round also waits for new samples or for an edit of the spec.
+If a round repeatedly fails because of unusable results, the backoff alone does not restart it. The round then also
+waits for new samples or for an edit of the spec.
 
-All other transitions are caused by reports (see `pysedna.sedna.edge.stages`): the local controller answers Waiting with
-Ready, and the workers report Completed. Whether an answer is overdue depends on the connections to the nodes, so
-timeouts are handled in `edge_controller`.
+All other transitions are caused by reports from the nodes (see `pysedna.sedna.edge.stages`). The local controller moves
+a stage from Waiting to Ready, and the workers report Completed. Whether a report is overdue depends on the connections
+to the nodes, so timeouts are handled in `edge_controller`.
 
 The data of the Train/Waiting condition records the starting point of the round: the number of earlier rounds, the
-samples that they used, and the `models` that they produced. `start` counts how often the round was started over. The
-data also records where the round writes (`store`) and where the earlier models are (`modelStore`), because the spec may
-change later.
+samples that those rounds used, and the `models` that they produced. `start` counts how often the job has started a
+round over. The data also records the output directory of this round (`store`) and the directory with the earlier models
+(`modelStore`), because `outputDir` in the spec may change later.
 """
 
 from __future__ import annotations
@@ -42,16 +44,19 @@ from pysedna.sedna.jobs.children.pod_state import PodState
 from pysedna.sedna.jobs.reconcile.job_status import FIRST_DELAY, MAX_DELAY
 from workqueue.rate_limiters import exponential_delay
 
-UNFIT_ATTEMPTS = 3  # after this many attempts of a round, an unfit result is not retried with the same samples and spec
+# If a round ends with an unusable result and has failed this many times, it is not retried until the number of samples
+# or the spec changes.
+UNFIT_ATTEMPTS = 3
 _NEXT = {stages.TRAIN: stages.EVAL, stages.EVAL: stages.DEPLOY}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RoundInputs:
-    """What the next step depends on, apart from the conditions.
+    """Everything that the next state transition of a learning job depends on, apart from the job's conditions.
 
     - `dataset`: a hash that identifies the data. Empty if the Dataset or a Model is missing.
-    - `basis`: a hash of the job's spec, the Dataset's spec and the Models. Empty in the same case.
+    - `basis`: a hash of the job's spec, the Dataset's spec and the Models. Also empty if the Dataset or a Model is
+      missing.
     - `store`: the job's `outputDir` and `credentialName`.
     - `samples`: the number of samples in the Dataset.
     - `generation`: the job's `metadata.generation`.
@@ -90,7 +95,8 @@ def step(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> Sequ
         return _prepare(conditions, inputs, now)
     if type in stages.AT_WORK and stage != stages.DEPLOY:
         return _watch(conditions, inputs, now)
-    # Without hot updates, only Sedna's Global Manager leaves a job in this state, and no worker will report completion.
+    # The job is in Deploy/Starting or Deploy/Running. Without hot updates, only Sedna's Global Manager leaves a job in
+    # these states. No worker will report that the deployment is complete, so complete the stage here.
     if type in stages.AT_WORK and not inputs.hot_update:
         return put(conditions, stage, stages.COMPLETED, now)
     if type == stages.COMPLETED:
@@ -117,9 +123,10 @@ def is_based_on(conditions: Sequence[Condition], inputs: RoundInputs) -> bool:
 
 
 def _reject(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> list[Condition]:
-    """Fail the round because of an unfit result.
+    """Fail the round because a worker has reported an unusable result.
 
-    On the last allowed attempt, record the number of samples and the generation. `step` retries only when they change.
+    On the last allowed attempt, the Failed condition records the number of samples and the job's generation. `step`
+    then retries the round only after one of these two values has changed.
     """
     stage, _ = state(conditions)
     message, data = inputs.unfit, None
@@ -165,8 +172,8 @@ def _prepare(conditions: Sequence[Condition], inputs: RoundInputs, now: str) -> 
     if stage == stages.DEPLOY:
         return put(conditions, stage, stages.RUNNING if inputs.hot_update else stages.COMPLETED, now)
     if stage == stages.TRAIN and inputs.basis and round_of(conditions[-1]) > _base(conditions).get("round", 0) + 1:
-        # The node has skipped a round. The samples that it took for the skipped training would be missing from this
-        # training, so start over.
+        # The local controller reports a later round than the round that is due, so it has skipped a round. It took
+        # samples for the skipped training, and this training would lack those samples. So start the round over.
         return _start_over(conditions, inputs, now)
     data = data_of(conditions[-1])
     taken = {} if stage == stages.EVAL else {"samples": data.get("samples", inputs.samples)}

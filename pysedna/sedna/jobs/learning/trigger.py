@@ -8,7 +8,9 @@ from __future__ import annotations
 from pysedna.sedna.api.learning import Timer, TriggerCondition
 
 DAY = 86400
-CHECK_SECONDS = 30  # a local controller needs up to 20 s to notice new samples and check the trigger; we allow more
+# The seconds that we allow a local controller for noticing new samples and checking the trigger. The local controller
+# needs up to 20 s, and we add a margin.
+CHECK_SECONDS = 30
 _EQUAL = 1e-6
 _OPERATORS = {  # the operators that are true for a value below (-1), equal to (0) or above (1) the threshold
     -1: ("<", "lt", "<=", "le", "!=", "ne"),
@@ -18,9 +20,10 @@ _OPERATORS = {  # the operators that are true for a value below (-1), equal to (
 
 
 def training_samples(counted: int, used: int, share: float) -> int:
-    """Return the trigger's metric `num_of_samples`, assuming that all new samples arrived in one batch.
+    """Return the number of new training samples, which a trigger calls `num_of_samples`.
 
-    If they arrived in several batches, the local controller rounds down for each batch, so its value can be lower.
+    The result assumes that all new samples arrived in one batch. If they arrived in several batches, the local
+    controller rounds down for each batch, so the local controller's number can be lower.
     """
     return int(share * max(0, counted - used))
 
@@ -34,8 +37,9 @@ def is_met(condition: TriggerCondition, value: float) -> bool:
 def earliest_start(timer: Timer | None, since: float) -> float:
     """Return the earliest Unix time, not before `since`, at which the timer allows a training to start.
 
-    The timer's window must stay open long enough for the local controller to notice it. The window includes its last
-    minute. Its times are in the time zone of the local controller, which is UTC in Sedna's image.
+    A timer is a daily time window. If the window closes less than `CHECK_SECONDS` after `since`, the local controller
+    might miss it, so the start of the next window is returned. The window includes the whole minute of `timer.end`.
+    The timer's times are in the time zone of the local controller, which is UTC in Sedna's image.
     """
     if timer is None:
         return since

@@ -20,7 +20,7 @@ INFERENCE = "inference"
 
 @dataclass(frozen=True, slots=True)
 class StageInputs:
-    """The inputs that the local controller has prepared for a stage. All fields are empty until then.
+    """The inputs that the local controller has prepared for a stage. All fields are empty until it has done so.
 
     - `models`: the URLs of the models to start from, or to compare.
     - `data`: the URL of a file with the samples.
@@ -56,7 +56,7 @@ def deployed_store(job: Job[Any]) -> Store:
 
 
 def _recorded_store(job: Job[Any], condition: stages.Condition | None, field: str) -> Store:
-    """Return the Store that is recorded in a field of a condition's data.
+    """Return the output directory and the Secret that are recorded under `field` in a condition's data.
 
     If the recorded directory is inside the job's current `outputDir`, the job's current Secret is used for it.
     """
@@ -111,8 +111,8 @@ def learning_worker(
     ends = type != INFERENCE
     if not ends:
         template = {**template, "spec": {"restartPolicy": "Always", **template["spec"]}}
-    # In Deploy/Ready, Sedna's Global Manager has not yet restarted the inference worker to load the new model. Its pod
-    # still has the old model, so the pod must not be adopted.
+    # Sedna's Global Manager restarts the inference worker to make it load a new model. In the state Deploy/Ready, that
+    # restart has not happened yet. The existing pod still has the old model, so the pod must not be adopted.
     awaits_restart = "deployed" in (shape or ()) and state(job.conditions) == (stages.DEPLOY, stages.READY)
     return Worker(
         type,

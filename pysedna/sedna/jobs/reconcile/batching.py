@@ -1,8 +1,10 @@
-"""Decides which watch events may delay a reconcile, so that workers that start together cause only one status write.
+"""Decides after which watch events a job's reconcile may be delayed. The functions here do no I/O.
+
+When several workers start together, the delay lets one reconcile handle all their events with a single status write.
 
 Kubernetes' Job controller delays all pod events by a second (`SyncJobBatchPeriod`). Here, only events that report the
-progress of starting workers are delayed. An event is handled at once if it requires creating or repairing a child or
-writing a final status, or if the last worker has started. No event is dropped. The functions here do no I/O.
+progress of starting workers are delayed. An event is handled at once if a child must be created or repaired, if a final
+status must be written, or if the last worker has started. No event is dropped.
 """
 
 from __future__ import annotations
@@ -27,7 +29,7 @@ def event_delay(event: Event, job: Object, lifecycle: Lifecycle, workers: Iterab
     if new is None or new.deletion_timestamp is not None:
         return 0.0
     if old is None and new.kind == SERVICE.kind and new.controller is not None and new.controller.uid == job.uid:
-        return BATCH_PERIOD  # the Service is created before the workers, so their events will follow
+        return BATCH_PERIOD  # a job's Service is created before its workers, so events about the workers will follow
     return BATCH_PERIOD if _is_progress(old, new, job, lifecycle) and any(map(_is_starting, workers)) else 0.0
 
 
@@ -36,10 +38,12 @@ def _is_progress(old: Object | None, new: Object, job: Object, lifecycle: Lifecy
     if old is not None and _metadata(old) != _metadata(new):
         return False
     if new.kind == POD.kind:
-        # Do not delay a restart, which counts towards backoffLimit, or a binding to a node, which must be sent the job.
+        # Two changes of a pod must be handled at once. A container restart counts towards backoffLimit. And when the
+        # pod is bound to a node, the job must be sent to the local controller of that node.
         return is_active(new) and (old is None or (restarts(old), node_name(old)) == (restarts(new), node_name(new)))
     if new.kind == DEPLOYMENT.kind:
-        # Do not delay a Deployment of an older job generation: our update of it may have failed with a conflict.
+        # If the Deployment belongs to an older generation of the job, our update of the Deployment may have failed with
+        # a conflict. Such an event is not delayed, so that the update is retried at once.
         return labels.generation_of(new) == job.generation
     if old is None or new.uid != job.uid:
         return False

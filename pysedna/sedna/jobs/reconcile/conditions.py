@@ -1,8 +1,9 @@
 """Helpers for the conditions of a job, and `StatusChange`, which describes an update of a job's status.
 
-Local controllers report in the same list of conditions, so a controller changes only the condition types that it owns.
-An unchanged condition keeps its timestamps, because new timestamps would cause a write, which wakes all watchers of the
-job. As in upstream Sedna, conditions have a lastHeartbeatTime in addition to lastTransitionTime.
+Local controllers write to the same list of conditions as the job's controller, so the job's controller changes only the
+condition types that it owns. An unchanged condition keeps its timestamps, because new timestamps would cause a write,
+which wakes all watchers of the job. As in upstream Sedna, conditions have a lastHeartbeatTime in addition to
+lastTransitionTime.
 """
 
 from __future__ import annotations
@@ -47,7 +48,10 @@ ConditionUpdate = tuple[list[Condition], list[StatusEvent]]
 
 @dataclass(frozen=True, slots=True)
 class StatusChange:
-    """What the status should say, and the events to record with it. `fields` with the value None are removed."""
+    """The desired fields and conditions of a status, and the events to record when the status has been written.
+
+    A field whose value in `fields` is None is removed from the status.
+    """
 
     fields: Mapping[str, Any] = field(default_factory=dict)
     conditions: Sequence[Condition] = ()
@@ -82,7 +86,10 @@ def problem_fields(problem: Problem | None) -> dict[str, Any]:
 
 
 def find(conditions: Sequence[Condition], type: str) -> Condition | None:
-    """Return the last condition of a type. There can be several, because upstream Sedna only ever appends."""
+    """Return the last condition of the given type, or None.
+
+    A status can have several conditions of one type, because upstream Sedna appends conditions and never replaces them.
+    """
     return next((condition for condition in reversed(conditions) if condition.get("type") == type), None)
 
 
@@ -102,7 +109,7 @@ def set_condition(
     message: str = "",
     observed_generation: int | None = None,
 ) -> list[Condition]:
-    """Return the conditions with this condition set, and with older conditions of the same type removed.
+    """Return the conditions with the condition of the given type set, and with older conditions of that type removed.
 
     A long message is shortened.
     """
@@ -130,7 +137,10 @@ def clear(conditions: Sequence[Condition], type: str, *, now: str) -> list[Condi
 
 
 def report(conditions: Sequence[Condition], type: str, problem: Problem | None, *, now: str) -> ConditionUpdate:
-    """Set a condition that is True while there is a problem, with an event if the problem is new."""
+    """Set the condition of the given type to True if there is a problem, and clear the condition otherwise.
+
+    Return the new conditions and the events to record. There is an event only if the problem is new.
+    """
     if problem is None:
         return clear(conditions, type, now=now), []
     reason, message = problem.reason, status_message(problem.message)
@@ -143,8 +153,8 @@ def report(conditions: Sequence[Condition], type: str, problem: Problem | None, 
 def status_message(message: str) -> str:
     """Return a message that is safe to store in a status: credentials are redacted, and the length is limited.
 
-    An error from the API server may quote a whole spec, once for each of many workers. A status of that size would be
-    rejected.
+    An error from the API server may quote a whole spec, and a message may contain such an error for each of many
+    workers. Without the limit, the status could become so large that the API server rejects it.
     """
     message = redact(message)
     return message if len(message) <= MESSAGE_LIMIT else message[: MESSAGE_LIMIT - 3] + "..."

@@ -1,8 +1,11 @@
 """The reconciler that all kinds of jobs share: observe, plan, apply the desired children, and report the status.
 
-The lifecycle of the kind decides which children are desired now, and `apply_children` creates, updates and deletes
-them. Between reconciles, this module remembers only two things: when it first saw each pod end, and failures to update
-a Model's status or to delete an expired job.
+Each kind of job has a `Lifecycle` object, which says how its workers run: to completion, forever, or in rounds. That
+object decides which children (such as pods, Deployments and Services) are desired now, and `apply_children` creates,
+updates and deletes the children to match.
+
+Between reconciles, this module remembers only two things. The first is the time at which it first saw that a pod had
+ended. The second is any failure to update a Model's status or to delete a job whose TTL has expired.
 """
 
 from __future__ import annotations
@@ -63,7 +66,7 @@ def add_job_controller(
     """Add the controller of one kind of job to a manager.
 
     :param manager: a manager that has not started yet.
-    :param kind: the spec, the workers and the lifecycle of the jobs.
+    :param kind: describes the jobs: the type of their spec, their workers, and how the workers run.
     :param options: the settings of the operator; None for the defaults.
     :param sink: receives the messages for edge nodes. With None, no jobs are sent to edge nodes.
     """
@@ -101,7 +104,7 @@ def job_kinds(manager: Manager) -> list[JobKind[Any]]:
 
 
 def cached_jobs(manager: Manager) -> list[tuple[Object, list[Object]]]:
-    """Return the cached jobs of all job controllers of a manager, each with the pods labeled with the job's name.
+    """Return each cached job of a manager's job controllers, together with the pods that are labeled with its name.
 
     :param manager: a running manager. Until its caches have synced, the result is incomplete.
     """
@@ -171,8 +174,9 @@ class JobReconciler(Generic[S]):
         """Report in the status that a job is paused."""
         seen, now = Object.from_dict(obj), rfc3339(time.time())
         job = read_job(seen, self._kind.spec)
-        # The workers keep running during a pause, so a local controller that restarts must be sent the job again.
-        # But an edit made during the pause must not reach the nodes, so send only a generation that was reconciled.
+        # The workers keep running during a pause. If a local controller restarts meanwhile, it needs the job again, so
+        # we keep sending the job to its nodes. But an edit made during the pause must not reach the nodes, so the job
+        # is sent only if its current generation has already been reconciled.
         if isinstance(job, Job) and job.status.get("observedGeneration") == job.generation:
             nodes = edge_nodes(take_over(self._snapshot(job, now, context)))
             self._sink.claim(Key.of(seen), {node: [edge_object(seen)] for node in nodes})
@@ -209,8 +213,9 @@ class JobReconciler(Generic[S]):
 
     def _observe(self, job: Job[S], workers: Sequence[Worker], now: str, context: Context) -> Observed:
         key, is_service = job.object.key, self._lifecycle.workload_kind == DEPLOYMENT
-        # Read the pods before the children. A pod that reaches the cache in between is then missing from `known`,
-        # so `_confirm` cancels the reconcile before any worker is started.
+        # Read the job's pods from the cache before reading its children. If a pod reaches the cache between the two
+        # reads, its UID is missing from `Observed.known`. `_confirm` then finds a pod on the API server that is not in
+        # `known`, and cancels the reconcile before any worker is started.
         pods = self.by_job.find(POD, key)
         kinds = [POD, SERVICE, *([DEPLOYMENT] if is_service else [])]
         kinds += [AUTOSCALER] if is_service and context.serves(AUTOSCALER) else []
@@ -237,7 +242,7 @@ class JobReconciler(Generic[S]):
         )
 
     def _confirm(self, snapshot: JobSnapshot, context: Context, *, starts_workers: bool) -> None:
-        """Check the snapshot against the API server, and raise Cancelled if the caches are stale.
+        """Compare the cached job and pods with the API server, and raise Cancelled if the caches are stale.
 
         With a stale cache, we could start a worker for a job that has been deleted, or while an old worker still runs.
         """
@@ -257,7 +262,7 @@ class JobReconciler(Generic[S]):
                 raise Cancelled("the cache lacks a pod of the job")
 
     def _write_others(self, job: Job[S], plan: Plan, context: Context) -> _Failure | None:
-        """Write the Model's status, or delete the expired job. Return the failure, if any.
+        """Write a Model's status or delete the expired job, if `plan` asks for it. Return the failure, if any.
 
         After a failure, the write is not retried until its backoff has elapsed, even if events cause more reconciles.
         """
@@ -265,15 +270,17 @@ class JobReconciler(Generic[S]):
         if last is not None and self._clock.now() < last.due and (plan.model_status or plan.is_expired):
             return last
         try:
-            # These errors mean that the object has changed, and the event for that change triggers another reconcile.
+            # NotFoundError and ConflictError mean that the Model or the job was deleted or changed. They can be
+            # ignored, because the watch event for that change triggers another reconcile.
             with suppress(NotFoundError, ConflictError):
                 if plan.model_status is not None:
                     context.client.resource(MODEL).patch(*plan.model_status, subresource="status")
                 if plan.is_expired:
                     context.client.resource(self._kind.resource).delete(key, uid=job.uid)
         except InformersError as error:
-            # The message may contain a request ID that differs each time. Keep the first error of the same type, so
-            # that the status does not change with every retry.
+            # The error message is shown in the job's status, and may contain a request ID that differs each time. If
+            # the previous attempt failed with the same type of error, keep reporting the previous error, so that the
+            # status does not change with every retry.
             first = last.write.error if last is not None and type(last.write.error) is type(error) else error
             write = FailedWrite("delete", job.kind, key, first, persistent=last is not None)
             if plan.model_status is not None:

@@ -1,8 +1,11 @@
 """Computes the desired children that a reconcile passes to `apply_children`. Does no I/O.
 
 For a child that must be created, the desired object is its manifest. For a child that stays, the desired object is the
-stored child itself. A child that is not desired is deleted. Running workers are compared by their spec hash only, and
-never with their manifests, because the manifests can change with each release of the manager.
+stored child itself. A child that is not desired is deleted.
+
+To find out whether a running worker is up to date, we compare only its spec hash (a hash of the parts of the job's spec
+that determine the worker). We never compare the worker with its manifest, because the manifests can change with each
+release of the manager.
 """
 
 from __future__ import annotations
@@ -28,8 +31,8 @@ ByName: TypeAlias = Mapping[str, Mapping[str, Any]]
 def pods(planned: ByName, live: Mapping[str, Object], observed: Observed, job: Job[Any]) -> ByName:
     """Return the pods that are up to date and, once no old pod is left, the manifests of the missing pods.
 
-    New pods wait for the old pods to stop. Otherwise old workers would talk to new workers, because the address of the
-    job's Service does not change.
+    New pods are not created until the old pods have stopped. The address of the job's Service does not change, so old
+    workers that were still running would talk to the new workers.
     """
     kept = {name: pod for name, pod in live.items() if name in planned and _is_current(pod, planned[name], job)}
     has_old = len(kept) < len(live) or observed.earlier or any(_is_leaving(pod, job) for pod in kept.values())
@@ -44,8 +47,8 @@ def deployments_of(planned: ByName, names: Container[str], observed: Observed, j
     live = {name: found for name, found in observed.of(DEPLOYMENT).items() if name in names}
     new = {name: manifest for name, manifest in planned.items() if not old_pods(manifest, observed, job)}
     if any(name not in names and not found.deletion_timestamp for name, found in observed.of(DEPLOYMENT).items()):
-        # Delete obsolete Deployments before creating new ones. If both happened at once, `apply_children` would keep
-        # the obsolete Deployment for as long as a new one is rejected.
+        # Delete obsolete Deployments first, and create new Deployments in a later reconcile. If one call did both,
+        # `apply_children` would keep the obsolete Deployments for as long as the API server rejects a new Deployment.
         new = {}
     return new | {
         name: _updated(found, planned[name], observed, job) if name in planned else found
@@ -65,10 +68,11 @@ def _updated(live: Object, manifest: Mapping[str, Any], observed: Observed, job:
 
 
 def old_pods(manifest: Mapping[str, Any], observed: Observed, job: Job[Any]) -> list[Object]:
-    """Return the pods that must stop before this Deployment is created.
+    """Return the pods that must stop before the Deployment in `manifest` is created.
 
-    A Deployment with the strategy Recreate waits only for its own old pods. If the Deployment or its Sedna service was
-    deleted and is created again, the new Deployment does not know about the pods of its predecessor.
+    A Deployment with the strategy Recreate waits for old pods to stop, but only for pods that it has created itself.
+    If the Deployment or its Sedna service was deleted and is now created again, the new Deployment would not wait for
+    the pods of the deleted Deployment. The controller has to wait for those pods instead.
     """
     if not deployments.is_recreated(manifest) or manifest["metadata"]["name"] in observed.of(DEPLOYMENT):
         return []
@@ -78,10 +82,10 @@ def old_pods(manifest: Mapping[str, Any], observed: Observed, job: Job[Any]) -> 
 
 
 def children(planned: Children, observed: Observed) -> dict[GroupVersionKind, ByName]:
-    """Return all desired children, given the children of a plan.
+    """Return all desired children, given the children that the job's `Plan` asks for.
 
-    Existing children are kept if the plan leaves out their kind, and existing Services are always kept. A planned child
-    is skipped if another object already has its name.
+    If `planned` has no entry for a kind, the existing children of that kind are kept. Existing Services are always
+    kept. A planned child is skipped if another object already has its name.
     """
     desired = {**observed.owned, **planned, SERVICE: {**observed.of(SERVICE), **planned.get(SERVICE, {})}}
     return {
@@ -97,7 +101,7 @@ def new(desired: Children, observed: Observed) -> list[tuple[GroupVersionKind, s
 
 
 def changes(desired: Children, observed: Observed, job: Job[Any]) -> bool:
-    """Return whether applying these children would delete an existing child or update it to another spec."""
+    """Return whether applying `desired` would delete an existing child or update a child to another spec."""
 
     def is_changed(kind: GroupVersionKind, live: Object) -> bool:
         child = desired.get(kind, {}).get(live.name)
@@ -125,8 +129,8 @@ def names_taken(planned: Children, observed: Observed, job: Job[Any]) -> list[Pr
 def _is_current(pod: Object, manifest: Mapping[str, Any], job: Job[Any]) -> bool:
     """Return whether a pod can be kept.
 
-    The pod must have the desired spec hash and model commit, be selected by its Service, and not have ended because
-    of an eviction.
+    A pod is kept if it has the same spec hash and model commit as `manifest`, and has the labels that its Service
+    selects. A pod that has ended because of an eviction is not kept.
     """
     return (
         labels.spec_hash_of(pod, job.kind) == _hash(manifest, job)

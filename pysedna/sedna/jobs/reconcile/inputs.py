@@ -1,11 +1,11 @@
-"""Applies the Models and Datasets of a job to its workers. Does no I/O.
+"""Applies the Models and Datasets of a job, which we call its inputs, to the job's workers. Does no I/O.
 
-- A worker that serves a Model is replaced when the Model's location is edited, because the location is part of the
-  worker's spec hash.
-- All workers of one run must use the same inputs, so a pod that is created later gets the inputs that the run started
-  with. For a model on a hub, that includes the commit. The job records the inputs in `status.inputs`. The pods also
-  record the inputs in an annotation, because Sedna's own CustomResourceDefinitions drop that status field, and because
-  a status must not show the credentials in a URL.
+- A worker that serves a Model is replaced when the Model's location is edited. To achieve that, the location is
+  included in the worker's spec hash (the hash that shows whether a worker is up to date).
+- A *run* is the execution of one version of a job's spec. All workers of a run must use the same inputs, so a pod that
+  is created later gets the inputs that the run started with. For a model on a hub, the pod also gets the same commit.
+  The job records the inputs in `status.inputs`. The pods also record the inputs in an annotation, for two reasons:
+  Sedna's own CustomResourceDefinitions drop that status field, and a status must not show the credentials in a URL.
 - A worker that reads a Dataset from the disk of a node is pinned to that node, unless its template says where it runs.
 """
 
@@ -45,7 +45,7 @@ _Locations = dict[str, _Location]  # keyed by kind and name, such as "Model smal
 
 
 def with_inputs(snapshot: JobSnapshot) -> JobSnapshot:
-    """Return the snapshot with the rules in the module docstring applied to its workloads and references."""
+    """Return the snapshot with the job's Models and Datasets applied to its workers, as the module docstring says."""
     together = [workload for workload in snapshot.workloads if workload.kind == POD and not workload.worker.independent]
     if together:
         snapshot = _keep_inputs(snapshot, together[0])
@@ -65,7 +65,10 @@ def away_from_dataset(snapshot: JobSnapshot) -> Problem | None:
 
 
 def models_hash(spec_hash: str) -> str:
-    """Return the suffix of a spec hash that covers the Models. The suffix is empty unless the worker serves Models."""
+    """Return the part of a worker's spec hash after the "-", which is the hash of the locations of its Models.
+
+    The result is empty unless the worker serves Models.
+    """
     return spec_hash.partition("-")[2]
 
 
@@ -84,7 +87,7 @@ def downloaded_models(pods: Iterable[Object], kind: str) -> list[dict[str, Any]]
 
 
 def _keep_inputs(snapshot: JobSnapshot, first: Workload) -> JobSnapshot:
-    """Return the snapshot with the Models and Datasets at the locations that they had when the run started."""
+    """Return the snapshot with the Models and Datasets at the locations that they had when the job's run started."""
     job, found = snapshot.job, snapshot.references
     every = [input_ for workload in snapshot.workloads for input_ in workload.worker.inputs]
     pods = [
@@ -104,8 +107,9 @@ def _keep_inputs(snapshot: JobSnapshot, first: Workload) -> JobSnapshot:
     for key, location in started.items():
         if key in changed or in_job[key].commit:
             found = _with_object(found, key, location, in_job[key].commit)
-    # Each pod records its own inputs. The first pod also records the inputs of all other workers, so that a trainer's
-    # Dataset is still known after the trainer's pod is gone. If every pod did so, the total size would be quadratic.
+    # Each pod records its own Models and Datasets in an annotation. The first pod also records the Models and Datasets
+    # of all other workers, so that a training worker's Dataset is still known after that worker's pod is gone. If every
+    # pod recorded everything, the total size of the annotations would grow quadratically with the number of workers.
     workloads = [
         _record(
             workload,
@@ -127,9 +131,9 @@ def _keep_inputs(snapshot: JobSnapshot, first: Workload) -> JobSnapshot:
 def _with_object(
     found: ResolvedReferences, key: str, location: _Location | None, commit: str | None
 ) -> ResolvedReferences:
-    """Return the references with one Model or Dataset set back to its recorded location.
+    """Return `found` with the Model or Dataset `key` set back to `location`, where it was when the run started.
 
-    If a commit is given, it replaces the revision in the URL, because a branch or tag may have moved since.
+    If a commit is given, it replaces the revision in the URL, because a branch or tag may have moved since then.
     """
     kind, name = key.split(" ", 1)
     obj: Any = Problem(
@@ -153,9 +157,9 @@ def _with_object(
 def _recorded_in_pods(pods: Iterable[Object]) -> _Locations:
     recorded = _Locations()
     for pod in pods:
-        with suppress(msgspec.DecodeError):  # an adopted pod has no record
+        with suppress(msgspec.DecodeError):  # a pod that was adopted from Sedna's Global Manager lacks the annotation
             recorded |= msgspec.json.decode(pod.annotations.get(labels.INPUTS, ""), type=_Locations)
-    # Validate the records, because anyone who may edit a pod can edit its annotation.
+    # Validate the recorded locations, because anyone who is allowed to edit a pod can change the annotation.
     return {key: location for key, location in recorded.items() if _is_valid(key, location)}
 
 
@@ -164,7 +168,10 @@ def _is_valid(key: str, location: _Location) -> bool:
 
 
 def _recorded_in_job(job: Job[Any], spec_hash: str) -> dict[str, RunInput]:
-    """Return the entries of `status.inputs` by key. Return no entries if they were recorded for another spec hash."""
+    """Return the entries of the job's `status.inputs`, keyed by kind and name, such as "Model small".
+
+    The result is empty if the entries were recorded for a spec hash other than `spec_hash`.
+    """
     try:
         record = msgspec.convert(job.status.get("inputs"), RunInputs)
     except msgspec.ValidationError:
@@ -175,8 +182,8 @@ def _recorded_in_job(job: Job[Any], spec_hash: str) -> dict[str, RunInput]:
 def _entry(key: str, location: _Location, commit: str | None) -> RunInput:
     """Return the entry of `status.inputs` for a location.
 
-    The query of the URL may contain a signature, so it is redacted. But the query may also select the file, so its hash
-    is stored to detect changes.
+    The query string of the URL may contain a signature, so it is redacted. But the query string may also select the
+    file, so the entry stores a hash of the query string, with which a change can be detected.
     """
     kind, name = key.split(" ", 1)
     fields: dict[str, Any] = dict(location)
@@ -190,8 +197,8 @@ def _entry(key: str, location: _Location, commit: str | None) -> RunInput:
 def _restored(entry: RunInput, now: _Location | None) -> _Location | None:
     """Return the location that an entry of `status.inputs` records.
 
-    If the recorded URL is redacted, the full URL is taken from `now`, the object's current location. Return None if
-    that is impossible because the object is gone or has a different URL.
+    If the recorded URL is redacted, the full URL is taken from `now`, the current location of the Model or Dataset.
+    Return None if the full URL cannot be recovered, because the object is gone or now has a different URL.
     """
     location = {field: getattr(entry, field) for field in _FIELDS[entry.kind]}
     if REDACTED not in entry.url:
@@ -256,8 +263,9 @@ def _follow_models(workload: Workload, snapshot: JobSnapshot) -> Workload:
     ]
     if len(locations) == len(models):
         return replace(workload, spec_hash=f"{workload.spec_hash}-{labels.spec_hash(locations)}")
-    # A Model was deleted. Keep the spec hash of the existing worker, which has already loaded the Model, so that the
-    # worker is not replaced unless its own spec changes.
+    # One of the worker's Models was deleted, so its location cannot be hashed. The existing worker has already loaded
+    # the Model and can keep serving it. Reuse the spec hash of that worker, so that the worker is not replaced unless
+    # its own spec changes.
     live = [deployments.template_hash(found, kind) for found in observed.of(DEPLOYMENT).values()]
     live += [labels.spec_hash_of(pod, kind) for pod in observed.of(POD).values()]
     return next((replace(workload, spec_hash=old) for old in live if old.startswith(workload.spec_hash)), workload)

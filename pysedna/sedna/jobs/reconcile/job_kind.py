@@ -1,4 +1,4 @@
-"""What makes one kind of job different from another. The reconciler is the same for all of them."""
+"""`JobKind` describes one kind of job to the reconciler that all kinds share. `JobOptions` holds their settings."""
 
 from __future__ import annotations
 
@@ -27,14 +27,14 @@ class JobOptions:
 
     :param local_controller_server: the address at which workers reach the local controller of their node (LC_SERVER).
     :param local_controller_root: the directory at which local controllers have mounted the file system of their node.
-        Empty if they run outside of a container.
+        Empty if the local controllers do not run in a container.
     :param knowledge_base_server: the address of the knowledge base of lifelong learning (KB_SERVER).
     :param storage_initializer_image: the image of the init container that downloads models and data.
     :param hub_image: the image of the init container that downloads `hf://` URLs.
     :param workers: how many jobs of the same kind are reconciled at the same time.
-    :param host_paths: the paths on nodes that jobs may use.
-    :param reserved_accounts: service accounts that workers may not use, as `NAMESPACE:NAME`, or `NAME` for any
-        namespace.
+    :param host_paths: the paths on nodes that jobs are allowed to use.
+    :param reserved_accounts: the service accounts that workers must not use. Each entry is `NAMESPACE:NAME`, or just
+        `NAME` to reserve that name in every namespace.
     """
 
     local_controller_server: str = "http://localhost:9100"
@@ -55,7 +55,7 @@ class JobKind(Generic[S]):
     :param name: the kind in the API, such as "ReidJob".
     :param api_version: the API group and version of the kind.
     :param spec: the type into which the spec of a job is decoded.
-    :param lifecycle: whether the workers run to completion or keep running.
+    :param lifecycle: how the workers run: to completion (`RunsToCompletion`) or forever (`KeepsRunning`).
     :param workers: a function that lists the workers of a job. It is called once per reconcile, even if `check` rejects
         the spec.
     :param check: a function that returns what is wrong with a job, or None. It runs in addition to the checks that all

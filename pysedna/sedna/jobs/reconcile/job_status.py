@@ -1,11 +1,12 @@
 """Computes the status of a job that runs to completion from its pods. Does no I/O.
 
-The job is complete when all workers that must succeed have succeeded. It has failed when the pod of a worker has
-failed and there are no retries left; with the default restart policy (OnFailure) a crash restarts the container and
-does not fail the pod. Pods that are being deleted and pods of an older spec do not count, whatever their phase.
+The job is complete when all workers that must succeed have succeeded. The job has failed when the pod of a worker has
+failed and there are no retries left. With the default restart policy (OnFailure), a crash only restarts the container
+and does not fail the pod. Pods that are being deleted and pods of an older spec do not count, whatever their phase.
 
-A pod that has failed is kept for its logs, and the next attempt has a new name. So the failures can be counted from the
-existing pods at any time, and no count is lost when the manager restarts.
+A pod that has failed is kept for its logs, and the pod of the worker's next attempt gets a new name. Because failed
+pods are kept, the failures can be counted from the existing pods at any time, and no count is lost when the manager
+restarts.
 """
 
 from __future__ import annotations
@@ -58,9 +59,9 @@ MAX_DELAY = 360.0
 
 @dataclass(frozen=True, slots=True)
 class Attempts:
-    """The current attempt of each worker.
+    """The current attempt of each worker. An attempt is one pod, and a worker gets a new pod for each retry.
 
-    - `workloads`: the workloads, each renamed to the pod name of its current attempt.
+    - `workloads`: the Workload of each worker, with its name set to the name of the pod of the current attempt.
     - `pods`: the job's pods by name, except for the pods of earlier attempts.
     - `past`: the pods of earlier attempts, which have failed.
     - `count`: the number of failed pods plus the number of container restarts.
@@ -78,10 +79,10 @@ class Attempts:
 
 
 def attempts(job: Job[Any], workloads: Sequence[Workload], observed: Observed, retries: int | None) -> Attempts:
-    """Return the current attempts of a job whose pods may fail `retries` times.
+    """Return the current attempt of each worker of a job whose pods are allowed to fail `retries` times in total.
 
-    A worker whose pod has failed gets another attempt, unless there were too many failures. If `retries` is None, no
-    worker gets another attempt.
+    A worker whose pod has failed gets another attempt (a new pod), unless there were too many failures. If `retries`
+    is None, no worker gets another attempt.
     """
     pods = observed.of(POD)
     if retries is None or not workloads:
@@ -92,8 +93,8 @@ def attempts(job: Job[Any], workloads: Sequence[Workload], observed: Observed, r
         if labels.spec_hash_of(pod, job.kind) == workloads[0].spec_hash:
             by_worker.setdefault(labels.worker_of(pod.labels, job.kind), []).append(pod)
             count += pod_state(pod) is PodState.FAILED
-            # Do not count the restarts of an adopted pod. Sedna's Global Manager does not limit restarts, and by
-            # default its pods restart even after they have succeeded.
+            # Do not count the restarts of a pod that was adopted from Sedna's Global Manager. That manager does not
+            # limit restarts, and by default its pods restart even after they have succeeded.
             count += restarts(pod) if is_active(pod) and labels.ADOPTED not in pod.annotations else 0
     current, past = [], []
     for workload in workloads:
@@ -113,7 +114,10 @@ def attempts(job: Job[Any], workloads: Sequence[Workload], observed: Observed, r
 
 @dataclass(frozen=True, slots=True)
 class ConditionTypes:
-    """The types of two conditions: `running` is True while all workers run, `complete` after they have succeeded."""
+    """The names of the two condition types with which a kind of job reports its progress.
+
+    The condition `running` is True while all workers run. The condition `complete` is True after they have succeeded.
+    """
 
     running: str = RUNNING
     complete: str = COMPLETED
@@ -126,7 +130,8 @@ class ConditionTypes:
 class Progress:
     """The workers of a job, grouped by the state of their pods.
 
-    - `workloads` and `pods`: the current attempt of each worker, and the pods by name.
+    - `workloads`: the Workload of each worker, named after the pod of the worker's current attempt.
+    - `pods`: the job's pods by name, except for the failed pods of earlier attempts.
     - `missing`, `queued`, `starting`, `running`, `succeeded`: the names of the workers in each state. A queued worker
       has to wait for another worker to end, because of `parallelism`.
     - `together`: whether all workers have to run at the same time.
@@ -224,7 +229,10 @@ def _status_of_run(snapshot: JobSnapshot, progress: Progress, types: ConditionTy
 
 
 def pause_running(conditions: Sequence[Condition], types: ConditionTypes, now: str) -> list[Condition]:
-    """Return the conditions of a paused job. The running condition is Unknown, because nothing checks the workers."""
+    """Return the conditions of a paused job.
+
+    The condition `types.running` becomes Unknown, because the controller does not check the workers during a pause.
+    """
     return _set_running(conditions, types, "Unknown", now=now, reason=PAUSE.reason, message=PAUSE.message)
 
 
@@ -251,7 +259,10 @@ def _has_started(progress: Progress) -> bool:
 
 
 def _wait_reason(progress: Progress) -> Problem | None:
-    """Return what keeps the workers from running, or None if all run except for those queued behind them."""
+    """Return what keeps the workers from running, or None if nothing does.
+
+    As long as some workers are running, it is not a problem that other workers are queued because of `parallelism`.
+    """
     if progress.blockers:
         message = "; ".join([*(blocker.message for blocker in progress.blockers), *progress.waits])
         return Problem(progress.blockers[0].reason, message)
@@ -284,9 +295,9 @@ def _set_running(
     reason: str = "",
     message: str = "",
 ) -> list[Condition]:
-    """Set the running condition, and make it the newest condition of its type.
+    """Set the condition that says whether the job is running, and make it the newest condition of its type.
 
-    Local controllers report training rounds as conditions of the same type. Those conditions are kept.
+    Local controllers report training rounds as conditions of the same type. The conditions of the rounds are kept.
     """
     ours = [condition for condition in conditions if not is_round(condition)]
     changed = set_condition(ours, types.running, status, now=now, reason=reason, message=message)
@@ -334,7 +345,10 @@ def _end(
 
 
 def _final_status(job: Job[Any], observed: Observed, types: ConditionTypes, now: str) -> StatusChange:
-    """Return the status of a finished job. Only `active` is recomputed, so deleting pods does not change the result."""
+    """Return the status of a finished job.
+
+    Of the pod counts, only `active` is recomputed. So deleting the job's pods does not change the recorded outcome.
+    """
     active = sum(1 for pod in observed.of(POD).values() if is_active(pod))
     fields = {"active": active, "observedGeneration": job.generation}
     end = find(job.conditions, types.complete if is_true(job.conditions, types.complete) else FAILED) or {}

@@ -1,6 +1,7 @@
-"""The lifecycles of jobs: run to completion, or keep running. Does no I/O.
+"""The lifecycles of jobs. A `Lifecycle` decides which children a job needs now, and computes the job's status.
 
-The package `learning` has a third lifecycle, for jobs that learn in rounds.
+This module has the lifecycles for jobs that run to completion and for services that keep running. The package
+`learning` has a third lifecycle, for jobs that learn in rounds. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -42,10 +43,11 @@ from pysedna.sedna.jobs.reconcile.observed import JobSnapshot, Observed, old_wor
 class Plan:
     """The children that should exist now, and the problem that keeps other children from being created.
 
-    :param children: the desired children (see `desired_children`). If a kind is left out, its children stay unchanged.
+    :param children: the desired children by kind and name (see `desired_children`). If there is no entry for a kind,
+        the job's existing children of that kind stay unchanged.
     :param requeue_after: the seconds until the job must be reconciled again, if known.
-    :param adopt: False postpones the adoption of workers that Sedna's Global Manager has created.
-    :param is_expired: whether the job itself must be deleted.
+    :param adopt: whether to adopt the workers that Sedna's Global Manager has created. False postpones the adoption.
+    :param is_expired: whether the job itself must be deleted, because its `ttlSecondsAfterFinished` has elapsed.
     :param model_status: the key of a Model, and a merge patch for the Model's status.
     """
 
@@ -66,14 +68,16 @@ class Lifecycle(ABC):
     def plan(self, snapshot: JobSnapshot) -> Plan:
         """Return the plan, which says which children are desired now.
 
-        :param snapshot: a job that is not being deleted. Its `problem` is what is wrong with the spec.
+        :param snapshot: the state of a job that is not being deleted. `snapshot.problem` says what is wrong with the
+            job's spec, if anything.
         """
 
     @abstractmethod
     def status(self, snapshot: JobSnapshot) -> StatusChange:
         """Return what the status should say.
 
-        :param snapshot: the job with its latest status. Its `problem` is why a worker cannot be created.
+        :param snapshot: the state of the job, including its latest status. `snapshot.problem` says why a worker cannot
+            be created, if there is such a worker.
         """
 
     def reject(self, conditions: Sequence[Condition], problem: Problem, now: str) -> ConditionUpdate:
@@ -97,8 +101,8 @@ class Lifecycle(ABC):
     def phase(self, conditions: Sequence[Condition]) -> object:
         """Return a value that changes whenever the job needs a different set of workers.
 
-        The reconciler compares the phase of the cached job with the phase of the job on the server. If they differ, the
-        cache is stale, and nothing is written.
+        The reconciler calls this method for the cached job and for the job on the API server. If the two values differ,
+        the cache is stale, and the reconciler writes nothing.
 
         :param conditions: `status.conditions`, from the cache or from the server.
         """
@@ -107,13 +111,14 @@ class Lifecycle(ABC):
 
 @dataclass(frozen=True, slots=True)
 class RunsToCompletion(Lifecycle):
-    """One pod per worker. The job is complete when the workers have succeeded, and fails when a worker fails.
+    """Runs one pod per worker. The job is complete when the workers have succeeded, and fails when a worker fails.
 
     The workers are treated as a group. No pod is created until the manifests of all pods can be built, and all pods are
-    replaced when one worker changes. A job whose spec is a `JobWorker` has the limits and retries of a Kubernetes Job
-    (`pkg/controller/job`).
+    replaced when one worker changes. If the job's spec is a `JobWorker`, the job has the limits and retries of a
+    Kubernetes Job (`pkg/controller/job`).
 
-    :param types: the condition types that say that the job is running, and that it is complete.
+    :param types: the names of the condition that says that the job is running, and of the condition that says that the
+        job is complete.
     """
 
     types: ConditionTypes = field(default_factory=ConditionTypes)
@@ -144,7 +149,10 @@ class RunsToCompletion(Lifecycle):
         )
 
     def _clean_up(self, job: Job[Any], observed: Observed, now: float) -> Plan:
-        """Plan for a finished job: stop its workers, keep ended pods for their logs, and delete it after its TTL."""
+        """Return the plan for a finished job.
+
+        Active pods are deleted, and pods that have ended are kept for their logs. The job is deleted after its TTL.
+        """
         kept = limits_of(job.spec).ttl_seconds
         ended = find(job.conditions, FAILED if is_true(job.conditions, FAILED) else self.types.complete) or {}
         end = unix_time(ended.get("lastTransitionTime"), None)
@@ -166,7 +174,7 @@ class RunsToCompletion(Lifecycle):
 
 
 class KeepsRunning(Lifecycle):
-    """One Deployment per worker. The workers are independent: each is created and replaced on its own."""
+    """Runs one Deployment per worker. Each worker is created and replaced independently of the other workers."""
 
     workload_kind: GroupVersionKind = DEPLOYMENT
 

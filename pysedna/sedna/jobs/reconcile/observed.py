@@ -1,7 +1,7 @@
 """The objects that a reconcile finds for a job.
 
-`Context.children` returns the children of the job. Objects that an earlier job of the same name has left are not
-counted as children.
+The children of the job come from `Context.children`. If a deleted job had the same name, the objects that it has left
+behind are not counted as children of the new job.
 """
 
 from __future__ import annotations
@@ -27,7 +27,8 @@ class Observed:
     - `owned`: the job's children by kind and name. Kinds that the cluster does not serve are left out.
     - `taken`: objects that do not belong to the job, but have names that the job's children need.
     - `pods`: the pods that were created for the job, including pods that have lost their owner reference.
-    - `download_pods`: the job's download pods, by name. They are in neither `owned` nor `pods`.
+    - `download_pods`: the pods that only download the new model of a worker (see `rollouts`), by name. These pods are
+      in neither `owned` nor `pods`.
     - `earlier`: pods that may still be running for an earlier job of the same name.
     - `known`: the UIDs of all pods that are labeled with the job's name.
     - `ended`: for each pod UID, the Unix time at which this manager first saw that the pod had ended. We do not use the
@@ -47,7 +48,7 @@ class Observed:
         return self.owned.get(kind, {})
 
     def pods_of(self, workload: Workload, job: Job[Any]) -> list[Object]:
-        """Return the pods of a workload, whether or not they are up to date."""
+        """Return the pods that run one worker of the job, whether or not they are up to date."""
         if workload.kind == POD:
             pod = self.of(POD).get(workload.name)
             return [pod] if pod is not None else []
@@ -58,10 +59,10 @@ class Observed:
 
 @dataclass(frozen=True, slots=True)
 class Rollout:
-    """The workers whose replacement has to wait for a download. See `rollouts`.
+    """The workers that are not replaced until their new model has been downloaded. See the module `rollouts`.
 
-    :param held: the names of the workloads that must stay as they are, each with the reason.
-    :param download_pods: the desired download pods, by name.
+    :param held: the pods and Deployments that must stay unchanged for now. Each name maps to the reason for the wait.
+    :param download_pods: the desired pods that download the new models, by name.
     :param requeue_after: the seconds until a failed download pod is tried again.
     """
 
@@ -78,11 +79,13 @@ class JobSnapshot:
     :param references: the Models, Datasets and Secrets that the workloads refer to.
     :param observed: the children that exist.
     :param now: the current time in RFC 3339 format.
-    :param problem: what keeps workers from being created. Before the plan is executed, this is a mistake in the spec.
-        Afterwards, it is whatever kept the plan from being carried out.
-    :param outdated: a warning that lists the Models and Datasets that were edited during the run. `references` holds
-        these objects as they were when the run started.
-    :param run_inputs: the value for `status.inputs` once the run has started, or None if the job needs no such record.
+    :param problem: what keeps workers from being created. When the snapshot is passed to `Lifecycle.plan`, the problem
+        is a mistake in the spec. When it is passed to `Lifecycle.status`, the problem is whatever kept the desired
+        children from being created.
+    :param outdated: a warning that lists the Models and Datasets that were edited after the job's workers had started.
+        `references` holds these objects as they were before the edit.
+    :param run_inputs: the value for `status.inputs`, which records the Models and Datasets that the workers started
+        with. None if the job needs no such record.
     :param rollout: the workers that are not replaced yet, because their new model has not been downloaded.
     """
 
@@ -113,7 +116,10 @@ def is_for(child: Object, job: Job[Any]) -> bool:
 
 
 def old_workers(pods: Sequence[Object]) -> list[Problem]:
-    """Return a list with the problem that new workers are waiting for these pods to stop. Empty without pods."""
+    """Return a list with one Problem, which says that new workers are waiting for `pods` to stop.
+
+    The list is empty if `pods` is empty.
+    """
     detail = "; ".join(lingering_message(pod) for pod in pods)
     return [Problem(problems.OLD_WORKERS, f"waiting for old workers to stop: {detail}")] if detail else []
 
@@ -131,9 +137,10 @@ def name_taken(kind: GroupVersionKind, child: Object, job: Job[Any]) -> Problem:
 
 
 def edge_nodes(snapshot: JobSnapshot) -> Sequence[str]:
-    """Return the nodes of the workers that have `at_edge` set.
+    """Return the nodes to which the job must be sent, which are the nodes of the workers that have `at_edge` set.
 
-    The node is the `nodeName` in the worker's template. Without one, the nodes of the worker's pods are used.
+    A worker's node is the `nodeName` in its template. If the template has no `nodeName`, the nodes of the worker's pods
+    are used.
     """
     job = snapshot.job
     nodes: dict[str, None] = {}
@@ -146,7 +153,7 @@ def edge_nodes(snapshot: JobSnapshot) -> Sequence[str]:
             continue
         for pod in snapshot.observed.pods_of(workload, job):
             bound = node_name(pod)
-            # The pods of an adopted Deployment have an empty spec hash.
+            # The spec hash is empty if the pod belongs to a Deployment that was adopted from Sedna's Global Manager.
             if bound and labels.spec_hash_of(pod, job.kind) in (workload.spec_hash, ""):
                 nodes[bound] = None
     return list(nodes)

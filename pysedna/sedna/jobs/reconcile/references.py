@@ -1,7 +1,7 @@
 """The controller of Models and Datasets, which reports in their status whether jobs can use them.
 
-A job does the same checks when it starts its workers. This controller reports a problem earlier, as soon as the Model
-or Dataset is created.
+The controller of a job does the same checks when it starts the job's workers. The controller in this module reports a
+problem earlier, as soon as the Model or Dataset is created.
 """
 
 from __future__ import annotations
@@ -32,7 +32,11 @@ from pysedna.sedna.jobs.reconcile.job_kind import JobOptions
 
 @dataclass(frozen=True, slots=True)
 class Readiness:
-    """The content of the condition Ready, other status `fields`, and the seconds until the next check."""
+    """Whether jobs can use a Model or Dataset.
+
+    `status`, `reason` and `message` go into the condition Ready, and `fields` holds other status fields to write.
+    `requeue_after` is the number of seconds until the object must be checked again.
+    """
 
     status: bool | Literal["Unknown"]
     reason: str
@@ -44,7 +48,10 @@ class Readiness:
 USABLE = Readiness(True, "Usable", "jobs can refer to it; whether the file exists is not checked")
 
 Check = Callable[[Object, Mapping[str, Any]], Readiness]
-"""A function that returns the Readiness of an object, given its latest status. The URL and Secret are already valid."""
+"""A function that returns the Readiness of a Model or Dataset, given the object and its latest status.
+
+The function is called only if the object's URL and Secret are valid.
+"""
 
 
 def add_reference_controller(
@@ -57,7 +64,7 @@ def add_reference_controller(
 ) -> Controller:
     """Add the controller of Models or Datasets to a manager.
 
-    :param reference: a function that returns the Input with which a worker would refer to the object of a given name.
+    :param reference: a function that takes the name of a Model or Dataset, and returns an Input that refers to it.
     """
     recorder = manager.recorder(f"{kind[1].lower()}-controller")
     host_paths = (options or JobOptions()).host_paths
@@ -75,7 +82,8 @@ def add_reference_controller(
         try:
             update_status(context, recorder, seen, lambda stored: status(seen, stored, judge(stored), now))
         except InvalidError:
-            # Sedna's own CRD rejects a status without a number of samples, and drops conditions. Use an event instead.
+            # Sedna's own CRD rejects a status that has no number of samples, and it drops conditions. So report the
+            # problem in an event instead of in the status.
             if problem is not None:
                 recorder.event(seen, "Warning", problem.reason, problem.message)
             return None

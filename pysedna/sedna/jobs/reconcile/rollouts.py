@@ -1,14 +1,16 @@
-"""Keeps an old worker running until the model of its successor is on the node. The only I/O is dry-run requests.
+"""Keeps an old worker running until the model of its replacement is on the node. The only I/O is dry-run requests.
 
-Many workers have to stop before their successors start, because both would need the same camera, port or GPU. The
-successor downloads its model in an init container. If that download failed, no worker would be left to serve requests.
+Many workers have to stop before their replacements start, because both would need the same camera, port or GPU. The
+replacement downloads its model in an init container. If that download failed after the old worker had stopped, no
+worker would be left to serve requests.
 
-So a separate pod first runs the successor's downloads on each node of the worker, and the worker is *held* meanwhile:
-its Deployment or pod stays as it is. A model from a hub is then in the cache of the node. Without such a cache, the
-successor downloads the model again, but we know that the download works.
+To prevent that, a separate *download pod* first runs the replacement's downloads on each node of the worker. Meanwhile
+the old worker is *held*, which means that its Deployment or pod stays as it is. Afterwards, a model from a hub is in
+the model cache of the node. Where there is no such cache, the replacement downloads the model again, but we already
+know that the download works.
 
-Whether a worker is held never depends on its health. Otherwise, a worker that has just crashed or whose node has
-rebooted would be replaced even though the new Model cannot be downloaded.
+A worker is held even if it is unhealthy. Otherwise, a worker that has just crashed or whose node has rebooted would be
+replaced even though the new Model cannot be downloaded.
 """
 
 from __future__ import annotations
@@ -39,17 +41,18 @@ DryRun = Callable[[Mapping[str, Any]], str | None]
 
 
 def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
-    """Return the snapshot with the node's cache disabled if the API server rejects pods because they mount the cache.
+    """Return the snapshot, with the node's model cache disabled if the API server rejects pods that mount the cache.
 
-    Pod Security and other policies forbid host paths in many namespaces. To find out, we compare dry runs of a pod with
-    and without the cache.
+    The cache is a hostPath volume, which Pod Security and other policies forbid in many namespaces. To find out whether
+    the cache is forbidden, we create a pod as a dry run with and without the cache, and compare the answers.
     """
     found = snapshot.references
     private = replace(found, hub_downloads=replace(found.hub_downloads, namespace=None))
     for workload, storage in _downloading(snapshot):
         other = storage_of(workload.worker.inputs, private)
         if other != storage and not isinstance(other, Problem) and not _is_settled(workload, snapshot):
-            probe = replace(workload, spec_hash="")  # so that no real pod has the same name
+            # The name of a download pod is derived from the spec hash. With an empty hash, no real pod has that name.
+            probe = replace(workload, spec_hash="")
             answer = dry_run(download_pod(snapshot.job, probe, storage, ""))
             if answer is not None and answer != dry_run(download_pod(snapshot.job, probe, other, "")):
                 return replace(snapshot, references=private)
@@ -58,7 +61,7 @@ def with_admitted_cache(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
 
 
 def with_rollout(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
-    """Return the snapshot with the workers that are held, and with the pods that download for their successors."""
+    """Return the snapshot with `rollout` set: the workers that must not be replaced yet, and their download pods."""
     steps = {
         workload.name: [_step(workload, storage, node, snapshot, dry_run) for node in _nodes(workload, snapshot)]
         for workload, storage in _downloading(snapshot)
@@ -74,9 +77,10 @@ def with_rollout(snapshot: JobSnapshot, dry_run: DryRun) -> JobSnapshot:
 
 
 class _Step(NamedTuple):
-    """The state of the download on one node.
+    """The state of the download of a worker's new model on one node.
 
-    It consists of the desired download pod, the reason why the worker is still held, and the seconds until a retry.
+    `pod` is the desired download pod. `wait` says why the old worker must not be replaced yet. `retry_after` is the
+    number of seconds until a failed download is tried again.
     """
 
     pod: Mapping[str, Any] | None
@@ -99,8 +103,8 @@ def _step(workload: Workload, storage: Storage, node: str, snapshot: JobSnapshot
     if pod.uid in observed.ended:
         failed = Problem(DOWNLOAD_FAILED, f"{failure_message(pod)}; it is replaced after {RETRY_SECONDS:g} s")
         left = observed.ended[pod.uid] + RETRY_SECONDS - unix_time(snapshot.now, 0.0)
-        # When the wait is over, leave the pod out so that it is deleted. The deletion event triggers another reconcile,
-        # which creates the pod again.
+        # Keep the failed pod until RETRY_SECONDS have passed. Then leave the pod out of the desired children, so that
+        # it is deleted. The deletion event triggers another reconcile, which creates the pod again.
         return _Step(pod, failed, left) if left > 0 else _Step(None, failed)
     return _Step(pod, pod_problem(pod) or Problem(DOWNLOADING, pending_message(pod) or downloading.message))
 
@@ -116,7 +120,10 @@ def _hold_reason(steps: Sequence[_Step]) -> Problem | None:
 
 
 def _downloading(snapshot: JobSnapshot) -> Iterator[tuple[Workload, Storage]]:
-    """Yield the workloads that have downloads. Yield nothing if the spec was rejected, so that no pod is created."""
+    """Yield each workload that downloads something before it starts, together with its Storage.
+
+    Yield nothing if the job's spec was rejected, so that no download pod is created for an invalid job.
+    """
     for workload in snapshot.workloads if snapshot.problem is None else ():
         if any(input_.download for input_ in workload.worker.inputs):
             storage = storage_of(workload.worker.inputs, snapshot.references)
@@ -138,10 +145,11 @@ def _has_failed(pod: Object) -> bool:
 
 
 def _must_download_first(workload: Workload, storage: Storage, snapshot: JobSnapshot) -> bool:
-    """Return whether an old worker is about to be stopped, and its successor's model should be downloaded first.
+    """Return whether an old worker is about to be stopped, and its replacement's model should be downloaded first.
 
-    Downloading first is useful if the worker gets a different Model. For a model on a hub it is always useful, because
-    a branch may have moved, and because the template may have changed the settings for reaching the hub.
+    Downloading first is useful if the replacement gets a different Model. If the model is on a hub, downloading first
+    is useful even for the same Model: the branch may have moved, and the new pod template may have different settings
+    for reaching the hub.
     """
     models = {models_hash(old) for old in _hashes_to_stop(workload, snapshot) - {workload.spec_hash}} - {""}
     return bool(
@@ -165,13 +173,14 @@ def _hashes_to_stop(workload: Workload, snapshot: JobSnapshot) -> set[str]:
     if (current := deployments.template_hash(live, job.kind)) != workload.spec_hash:
         stops_first = workload.is_recreated(job) or deployments.max_unavailable(live, replicas) > 0
         return {current, *running} if stops_first else set()
-    # A rolling update changes to Recreate if the node has no room for the new pod: see `desired_children`.
+    # If the node has no room for the new pod, `desired_children` switches the Deployment from a rolling update to the
+    # strategy Recreate, which stops the running pods.
     is_stuck = any(labels.spec_hash_of(pod, job.kind) == current and lacks_room(pod) for pod in pods)
     return running if is_stuck and not deployments.is_recreated(live) else set()
 
 
 def _nodes(workload: Workload, snapshot: JobSnapshot) -> list[str]:
-    """Return the nodes on which the successor will probably run, or [""] if the scheduler has yet to choose."""
+    """Return the nodes on which a worker's new pods will probably run, or [""] if the scheduler has yet to choose."""
     spec = workload.template["spec"]
     if spec.get("nodeName"):
         return [str(spec["nodeName"])]

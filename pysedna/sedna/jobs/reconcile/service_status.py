@@ -1,4 +1,4 @@
-"""Computes the status of a service from its Deployments and their pods. Does no I/O.
+"""Computes the status of a Sedna service, such as a JointInferenceService, from its Deployments and pods. Does no I/O.
 
 A worker is active when its Deployment has the template of the current spec and has finished its rollout. A worker has
 failed when it cannot run without help, for example because of a crash loop, an image that cannot be pulled, or a stuck
@@ -82,7 +82,7 @@ def status(snapshot: JobSnapshot) -> StatusChange:
 
 def _state(job: Job[Any], workload: Workload, observed: Observed, is_held: bool) -> _State:
     worker = workload.worker.type
-    if workload.kind == POD:  # a bare pod that was adopted from Sedna's Global Manager
+    if workload.kind == POD:  # the worker is a pod without a Deployment, adopted from Sedna's Global Manager
         return _state_of_pod(job, workload, observed.of(POD)[workload.name])
     found = observed.of(DEPLOYMENT).get(workload.name)
     if found is None:
@@ -91,7 +91,7 @@ def _state(job: Job[Any], workload: Workload, observed: Observed, is_held: bool)
     if found.deletion_timestamp is not None:
         return _State(worker, waits=_waits(found, pods))
     digest = deployments.template_hash(found, job.kind)
-    # The pods of an adopted Deployment have no hash.
+    # The spec hash of a pod is empty if its Deployment was adopted from Sedna's Global Manager.
     blockers = [
         blocker
         for pod in pods

@@ -1,9 +1,10 @@
 """Adopts the workers that Sedna's Global Manager has created, without restarting them. Does no I/O.
 
-We call these pods and Deployments *inherited*. They are already owned by the job, but they have no spec hash, and the
-pods have random names and no index. Each inherited object is matched once with a worker of the spec, and the result is
-recorded in the object's labels and annotations. From then on, the object is treated like any other child. An adopted
-pod runs its worker until the pod is gone, and the replacement gets the normal name.
+We call the pods and Deployments that Sedna's Global Manager has created *inherited*. They are already owned by the job,
+but they lack our spec hash label, and the pods have random names and no label with the worker's index. Each inherited
+object is matched once with a worker of the spec, and the match is recorded in the object's labels and annotations. From
+then on, the object is treated like any other child. An adopted pod keeps its random name. When that pod is gone, its
+replacement gets the name that we normally give to the worker.
 
 The API server, admission webhooks and Sedna's Global Manager all add fields to a pod. So when a pod is compared with a
 worker, only the fields that the worker sets are compared.
@@ -29,17 +30,17 @@ from pysedna.sedna.jobs.children.workload import Workload
 from pysedna.sedna.jobs.reconcile.observed import JobSnapshot
 
 _OUTDATED = "outdated"  # the placeholder spec hash for an adopted pod that runs an earlier spec
-# Variables that both managers derive from the spec in the same way.
+# The environment variables that this manager and Sedna's Global Manager derive from a job's spec in the same way.
 _SPEC_VARIABLES = ("DATASET_NAME", "MODEL_NAME", "PARTICIPANTS_COUNT", "TRANSMITTER", "HEM_NAME", "KAFKA_ENABLED")
 _ORDERED = ("command", "args")
 _QUANTITIES = ("resources", "sizeLimit", "divisor")
 
 
 def take_over(snapshot: JobSnapshot) -> JobSnapshot:
-    """Return the snapshot as it will be once the inherited pods and Deployments are adopted.
+    """Return the snapshot as it will be once the pods and Deployments of Sedna's Global Manager are adopted.
 
-    The changes are written later, when the children are passed to `apply_children`. The plan already treats the
-    children as adopted, so no worker is deleted if that write fails.
+    The new labels and annotations are written later, when the children are passed to `apply_children`. Because the
+    rest of the reconcile already treats the children as adopted, no worker is deleted if that write fails.
     """
     job, workloads, found, observed = snapshot.job, snapshot.workloads, snapshot.references, snapshot.observed
     pods, live = dict(observed.of(POD)), dict(observed.of(DEPLOYMENT))
@@ -54,7 +55,7 @@ def take_over(snapshot: JobSnapshot) -> JobSnapshot:
             live[workload.name] = Object.from_dict(manifest)
 
     pairs = _match(job, [workload for workload in workloads if workload.name not in live], pods, found)
-    # Workers that share a hash are replaced together.
+    # Workers that share a spec hash are replaced together. So if one of their pods is outdated, all of them are.
     outdated = {
         workload.spec_hash for workload, pod in pairs if not _is_current(job, workload, pod.to_dict()["spec"], found)
     }
@@ -83,10 +84,11 @@ def take_over(snapshot: JobSnapshot) -> JobSnapshot:
 
 
 def outdated_pods(stored: JobSnapshot, adopted: JobSnapshot) -> dict[str, Object]:
-    """Return the outdated pods if they must be kept for one more reconcile, to store their hash before deletion.
+    """Return the outdated adopted pods that must be kept until their annotations say that they are outdated.
 
-    All pods that share a spec hash are outdated as soon as one of them differs from the spec. If that were not stored,
-    the remaining pods would look up to date once the differing pod is gone.
+    If one adopted pod differs from the spec, all pods whose workers have the same spec hash are outdated too. That must
+    be written to all these pods before any of them is deleted, which takes one more reconcile. Otherwise the remaining
+    pods would look up to date once the differing pod is gone.
     """
     pods = {
         name: pod
@@ -99,10 +101,10 @@ def outdated_pods(stored: JobSnapshot, adopted: JobSnapshot) -> dict[str, Object
 def _match(
     job: Job[Any], workloads: Sequence[Workload], pods: Mapping[str, Object], found: ResolvedReferences
 ) -> list[tuple[Workload, Object]]:
-    """Pair each worker that has no pod with the most similar inherited pod.
+    """Pair each worker that has no pod with the most similar pod that Sedna's Global Manager has created.
 
     Among equally similar pods, active pods are preferred, and then newer pods. Sedna's Global Manager leaves duplicates
-    and the pods of past rounds behind. These pods are not paired with a worker, so they are deleted.
+    and the pods of past rounds behind. Such leftover pods are not paired with a worker, so they are deleted.
     """
     inherited = [pod for pod in pods.values() if _is_inherited(pod, job) and pod["metadata"].get("generateName")]
     specs = {pod.name: pod.to_dict()["spec"] for pod in inherited}
@@ -142,9 +144,10 @@ def _is_inherited(child: Object, job: Job[Any]) -> bool:
 
 
 def _is_current(job: Job[Any], workload: Workload, pod_spec: Mapping[str, Any], found: ResolvedReferences) -> bool:
-    """Return whether an inherited child runs the current spec.
+    """Return whether a pod or Deployment that Sedna's Global Manager has created runs the job's current spec.
 
-    If the job was never edited, any difference must come from a webhook, so the child is not compared with the spec.
+    If the job was never edited, the child was created from the current spec, and any difference must come from an
+    admission webhook. In that case the child is not compared with the spec.
     """
     return workload.worker.adoptable and (job.generation == 1 or not drift(workload.worker, pod_spec, found))
 
@@ -154,8 +157,8 @@ def _slot(workload: Workload) -> tuple[str, str]:
 
 
 def drift(worker: Worker, pod_spec: Mapping[str, Any], found: ResolvedReferences) -> int:
-    """Return how many values of the worker are missing or different in a pod spec."""
-    # Sedna's manager overrides the DNS policy of some workers.
+    """Return how many of the values that `worker` sets are missing or different in `pod_spec`."""
+    # Ignore `dnsPolicy`, because Sedna's Global Manager overrides the DNS policy of some workers.
     count = _differences({**worker.template["spec"], "dnsPolicy": None}, pod_spec)
     live: dict[str, str] = {
         variable["name"]: variable.get("value", "")
@@ -171,7 +174,7 @@ def drift(worker: Worker, pod_spec: Mapping[str, Any], found: ResolvedReferences
 
 
 def _differences(desired: Any, live: Any, *, quantity: bool = False) -> int:
-    if not desired or desired == live:  # Go omits empty values
+    if not desired or desired == live:  # an empty desired value is not compared, because Go omits empty values in JSON
         return 0
     if isinstance(desired, Mapping):
         fields = live if isinstance(live, Mapping) else {}

@@ -1,7 +1,8 @@
 """The watches that trigger the reconcile of a job, in addition to the watches on its own children.
 
 A job is reconciled when an object that it refers to changes, and when a pod that is labeled with the job's name
-changes. It is also reconciled when another object is created or deleted under a name that one of its children needs.
+changes. The job is also reconciled when an object that is not its child, but has a name that one of its children needs,
+is created or deleted.
 """
 
 from __future__ import annotations
@@ -23,7 +24,11 @@ from pysedna.sedna.jobs.reconcile.job_kind import JobKind, JobOptions
 
 
 def watches_of(kind: JobKind[Any], options: JobOptions, owns: Sequence[Owns] = ()) -> list[Watch]:
-    """Return the watches for the controller of this kind. Watches on child kinds share their caches with `owns`."""
+    """Return the watches for the controller of one kind of job.
+
+    :param owns: the kinds of children that the controller owns. The returned watches on these kinds use the same
+        caches as the controller's own watches on its children.
+    """
 
     def names(obj: Object) -> list[str]:
         job = read_job(obj, kind.spec)
@@ -45,7 +50,10 @@ def watches_of(kind: JobKind[Any], options: JobOptions, owns: Sequence[Owns] = (
 
 
 class ByJob:
-    """Finds cached pods and Deployments by the job name in their labels, even if an earlier job created them."""
+    """Finds cached pods and Deployments by the job name in their labels.
+
+    The results include objects that a deleted job of the same name has left behind.
+    """
 
     def __init__(self, manager: Manager, kind: JobKind[Any]) -> None:
         self.kind = kind
@@ -60,7 +68,8 @@ class ByJob:
     def find(self, kind: GroupVersionKind, job: ObjectKey) -> list[Object]:
         """Return the cached objects of this kind that are labeled with the job's name, sorted by name.
 
-        The order of a cache differs between managers. Without sorting, the messages in the status would differ too.
+        The order of the objects in a cache differs from one manager process to another. Status messages list these
+        objects, so without sorting, each manager would write a different message.
         """
         return sorted(self._caches[kind].lister.by_index(self._index, str(job)), key=lambda obj: obj.name)
 

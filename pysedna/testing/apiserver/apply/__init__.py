@@ -1,4 +1,4 @@
-"""Server-side apply as pure functions: field ownership, and the object that results from applying a configuration.
+"""Pure functions for server-side apply, which compute field ownership and the result of applying a configuration.
 
 In this package, a "manager" is a field manager, that is, an entry of `metadata.managedFields`.
 

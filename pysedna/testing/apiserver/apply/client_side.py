@@ -1,6 +1,7 @@
 """Handles the annotation of client-side `kubectl apply`, so that kubectl can switch to server-side apply.
 
-The annotation records the last applied configuration. kubectl may take over the fields in it without conflicts.
+The annotation records the last configuration that was applied client-side. When kubectl later uses server-side apply,
+it can take ownership of the fields in that configuration without causing conflicts.
 """
 
 from __future__ import annotations
@@ -15,7 +16,8 @@ from pysedna.testing.apiserver.apply.schema import Schema
 KUBECTL = "kubectl"
 """The field manager of kubectl's server-side apply.
 
-This manager takes over the fields set by client-side apply, and its requests keep the annotation up to date.
+This field manager takes over the fields that were set by client-side apply. Each apply by this field manager also
+updates the last-applied-configuration annotation, if the object has one.
 """
 ANNOTATION = "kubectl.kubernetes.io/last-applied-configuration"
 
@@ -25,7 +27,7 @@ def unchanged_fields(schema: Schema, live: Json) -> Fields:
     annotation = ((live.get("metadata") or {}).get("annotations") or {}).get(ANNOTATION)
     try:
         last = documents.read(annotation) if annotation else {}
-    except ValueError:  # any client can write the annotation
+    except ValueError:  # any client can write the annotation, so it might not be valid JSON
         return {}
     if not isinstance(last, dict) or last.get("apiVersion") != live["apiVersion"]:
         return {}

@@ -1,8 +1,9 @@
 """Sets of fields, and the fields in which two objects differ.
 
-A set of fields is a tree of dicts, as in `managedFields`. The keys are path elements such as `f:spec`, `k:{"name":"x"}`
-or `v:"x"`. An element without children is a member of the set. An element with children is itself a member only if "."
-is among its children. Different sets share subtrees, so a set must not be modified.
+A set of fields is a tree of dicts, as in `managedFields`. The keys are path elements: `f:spec` names a field of a map,
+`k:{"name":"x"}` an item of a keyed list, and `v:"x"` an item of a list that is a set. An element without children is a
+member of the set of fields. An element with children is itself a member only if "." is among its children. Several
+sets of fields can share the same subtree objects, so a set must not be modified.
 """
 
 from __future__ import annotations
@@ -21,7 +22,10 @@ Fields = dict[str, Any]
 FIELD: Fields = {}
 """The subtree of a field that is in the set and has no children."""
 _ITSELF = {".": FIELD}
-"""The equivalent of `FIELD` with an explicit ".", which can be combined with a subtree that has children."""
+"""Another way to write `FIELD`, in which the key "." states that the field itself is in the set.
+
+Unlike the empty dict `FIELD`, this form keeps its meaning when it is merged with a subtree that has children.
+"""
 ABSENT: Any = object()
 """A placeholder for the value of a field that is missing from a map."""
 
@@ -105,7 +109,10 @@ def _element_text(element: str) -> str:
 
 
 def _by_element(schema: Schema, items: Iterable[Any], path: Path = ()) -> dict[str, list[Any]]:
-    """Group the items of a set or a keyed list by their path element. Duplicate items end up in the same group."""
+    """Group the items of a set or a keyed list by their path element, such as `k:{"name":"x"}`.
+
+    Duplicate items end up in the same group.
+    """
     found: dict[str, list[Any]] = {}
     for item in items:
         element = element_of(schema, item, path)
@@ -117,7 +124,10 @@ def _by_element(schema: Schema, items: Iterable[Any], path: Path = ()) -> dict[s
 
 
 def element_of(schema: Schema, item: Any, path: Path = ()) -> str:
-    """Return the path element of an item of a set or a keyed list. Raises `SchemaError` for an invalid item."""
+    """Return the key that represents an item of a set or a keyed list in `managedFields`, such as `k:{"name":"x"}`.
+
+    Raises `SchemaError` for an invalid item.
+    """
     if not schema.keys:
         if item is None or isinstance(item, (dict, list)):
             raise SchemaError(path, "a set may hold scalars only")
@@ -154,10 +164,10 @@ def applied_fields(schema: Schema, config: Json) -> Fields:
 
 
 def _collect_applied(schema: Schema, value: Any, path: Path, *, itself: bool) -> Fields | None:
-    """Return the subtree for one value of an applied configuration, or None if the value sets no fields.
+    """Return the tree of the fields that one value of an applied configuration sets, or None if it sets no fields.
 
-    `itself` says whether a map or list that has children is also a member of the set in its own right. This is the case
-    only if the schema of its parent does not declare it by name, for example if the value is an item of a list.
+    :param itself: whether the result includes a non-empty map or list itself (with the key "."), in addition to its
+        children. This is true for values that the parent's schema does not declare by name, such as list items.
     """
     form = schema.form(value)
     if not schema.allows(form):
@@ -186,7 +196,7 @@ def _collect_applied(schema: Schema, value: Any, path: Path, *, itself: bool) ->
 
 
 def with_declared_parents(schema: Schema, fields: Fields) -> Fields:
-    """Return `fields`, plus those of their ancestors that the schema declares by name."""
+    """Return `fields` together with their parent fields at all levels, if the schema declares these parents by name."""
     result = {}
     for element, below in fields.items():
         if below:
@@ -243,7 +253,7 @@ def _compare_lists(schema: Schema, old: list[Any], new: list[Any], changed: Fiel
 
 
 def _compare(schema: Schema, old: Any, new: Any, element: str, changed: Fields, removed: Fields) -> None:
-    """Compare two unequal values, and record the differing fields in `changed` and `removed` under `element`."""
+    """Compare two unequal values, and add the differing fields to `changed` and `removed` under the key `element`."""
     form = schema.form(old)
     if form != schema.form(new):
         removed[element] = _all_fields(schema, old)
@@ -264,7 +274,7 @@ def _compare(schema: Schema, old: Any, new: Any, element: str, changed: Fields, 
 
 
 def _all_fields(schema: Schema, value: Any) -> Fields:
-    """Return the subtree that contains a value itself and all fields in it, whether or not they match the schema."""
+    """Return the tree of fields that contains `value` itself and all fields in it, even ones not in the schema."""
     tree = {".": FIELD}
     if value and isinstance(value, dict) and not schema.is_whole("map"):
         declared, rest = schema.fields, schema.rest or FREE
@@ -281,5 +291,8 @@ def _all_fields(schema: Schema, value: Any) -> Fields:
 
 
 def _all_fields_of_item(schema: Schema, items: list[Any]) -> Fields:
-    """Return the subtree for the list items that have the same path element. Duplicates count as one atomic field."""
+    """Return the tree of fields for one list item.
+
+    `items` holds all items of the list that have the same key. If there are several, they count as one atomic field.
+    """
     return _all_fields(schema, items[0]) if len(items) == 1 else FIELD

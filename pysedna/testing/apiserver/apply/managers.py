@@ -17,7 +17,8 @@ _OLDEST = "ancient-changes"
 class Identity(NamedTuple):
     """Identifies a field manager.
 
-    `version` is empty if the operation is Apply, because such a manager has one entry for all API versions.
+    `version` is the API version of the write. It is empty if the operation is Apply, because a field manager has only
+    one Apply entry, whichever API version it uses.
     """
 
     manager: str
@@ -43,9 +44,9 @@ class ManagedFields(list[Json]):
     managers: Managers
 
     def __deepcopy__(self, memo: dict[int, Any]) -> list[Json]:
-        """Return a copy as an ordinary list, because the caller may modify the copy.
+        """Return a deep copy as an ordinary list, without `managers`, because the caller might modify the copy.
 
-        The original uses the same subtree objects in several places. In the copy, every subtree is a separate object.
+        In the original, the same dict can appear in several places. In the copy, every dict is a separate object.
         """
         copied: list[Json] = msgspec.json.decode(msgspec.json.encode(self))
         return copied
@@ -91,7 +92,10 @@ def _encode_entry(identity: Identity, entry: ManagedFieldsEntry) -> Json:
 
 
 def cap_managers(managers: Managers) -> Managers:
-    """Return the managers with at most ten Update entries, by merging the oldest entries into "ancient-changes"."""
+    """Return the field managers with at most ten Update entries.
+
+    If there are more, the oldest entries are merged into a field manager named "ancient-changes".
+    """
     updaters = [identity for identity in managers if identity.operation == "Update"]
     excess = len(updaters) - _MAX_UPDATERS
     if excess <= 0:

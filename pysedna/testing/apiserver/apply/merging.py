@@ -34,8 +34,8 @@ def _merge_map(schema: Schema, live: Json, config: Json) -> Json:
 def _merge_list(schema: Schema, live: list[Any], config: list[Any]) -> list[Any]:
     """Merge two lists, combining the items that have the same key.
 
-    The applied items appear in the order of `config`. An item that only `live` has stays in front of the next item
-    that both lists have.
+    The items of `config` keep their order. An item that is only in `live` is placed before the first item that follows
+    it in `live` and that is also in `config`.
     """
     assert schema.items is not None
     applied: Json = {}
@@ -89,5 +89,5 @@ def remove_fields(schema: Schema, value: Any, fields: Json) -> Any:
 
 
 def _has_fields_below(node: Json) -> bool:
-    """Return whether the set contains children of this node, but not the node itself."""
+    """Return whether a node of a `fieldsV1` tree has children, but does not include itself (with the key ".")."""
     return bool(node) and "." not in node

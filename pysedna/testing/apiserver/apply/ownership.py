@@ -81,9 +81,10 @@ class ConflictsError(Exception):
 
 
 def update(schema: Schema, live: Json | None, new: Json, managers: Managers, writer: Writer) -> Managers:
-    """Return the managers after a create (`live` is None), replace or patch.
+    """Return the field managers of an object after a create (`live` is None), replace or patch.
 
-    The writer becomes the owner of the fields that it changes, and all other managers lose these fields.
+    The field manager of the write, `writer`, becomes the owner of the fields that the write changes. All other field
+    managers lose these fields.
     """
     changed, removed = compare(schema, _empty(schema, new) if live is None else live, new)
     if not changed and not removed:
@@ -107,7 +108,10 @@ def _empty(schema: Schema, obj: Json) -> Json:
 
 
 def _release(managers: Managers, changed: Fields, removed: Fields) -> dict[Identity, ManagedFieldsEntry]:
-    """Return the managers without the changed and removed fields. A manager left with no fields is dropped."""
+    """Return the field managers, none of which owns the `changed` and `removed` fields any more.
+
+    A field manager that is left with no fields is dropped.
+    """
     result = {}
     for identity, entry in managers.items():
         kept = difference(difference(entry.fields, changed), removed)
@@ -119,10 +123,10 @@ def _release(managers: Managers, changed: Fields, removed: Fields) -> dict[Ident
 def apply(
     schema: Schema, live: Json | None, config: Json, managers: Managers, writer: Writer, *, force: bool
 ) -> tuple[Json, Managers]:
-    """Apply `config` to `live`, and return the resulting object and its managers.
+    """Apply `config` to `live`, and return the resulting object and its field managers.
 
-    Afterwards, the writer owns exactly the fields in `config`. If the writer applied a field earlier and omits it now,
-    the field is removed from the object, unless another manager owns it.
+    Afterwards, the field manager `writer` owns exactly the fields in `config`. A field that `writer` applied earlier
+    and omits now is removed from the object, unless another field manager owns the field.
 
     Raises `ConflictsError` if the apply changes fields of other managers and `force` is not set. Raises `SchemaError`
     if `config` violates the schema.
@@ -150,7 +154,7 @@ def apply(
 
 
 def _prune(schema: Schema, new: Json, before: Fields, owned: Fields) -> Json:
-    """Return `new` without the fields that are in `before` but no longer owned."""
+    """Return `new` without the fields that the writer applied earlier (`before`) and that are no longer in `owned`."""
     if not difference(before, owned):
         return new
     gone = difference(with_declared_parents(schema, before), with_declared_parents(schema, owned))

@@ -30,16 +30,19 @@ class Schema:
         self.items = items
         """The schema of the items, if the value may be a list."""
         self.keys = keys
-        """The fields that identify an item of a list; empty for a set. None if the list is owned as a whole."""
+        """The fields that identify an item of a list.
+
+        The tuple is empty if the list is a set. The value is None if a field manager owns the list as a whole.
+        """
         self.atomic = atomic
-        """Whether a map is owned as a whole."""
+        """Whether a field manager owns a map as a whole, instead of owning its individual fields."""
         self.fields: dict[str, Schema] = {}
         self.rest = rest
-        """The schema of the fields that are not declared in `fields`, or None if the map may not have such fields."""
+        """The schema of the fields that are not declared in `fields`, or None if such fields are not allowed."""
         self.defaults: Json = {}
-        """The defaults of the fields that can be keys of a list."""
+        """The default values of this map's fields. They complete the key of a list item that omits a key field."""
         self.empty: Json = {}
-        """In the schema of a whole object, the fields that exist even if no manager has set them."""
+        """The fields that an object has even if no field manager has set them. Used only in the top-level schema."""
 
     def form(self, value: Any) -> Form:
         """Return whether a value is a map, a list or a scalar. For null, return the form that the schema expects."""
@@ -48,13 +51,13 @@ class Schema:
         return "map" if isinstance(value, dict) else "list" if isinstance(value, list) else "scalar"
 
     def allows(self, form: Form) -> bool:
-        """Return whether the schema allows a value of this form."""
+        """Return whether the schema allows a value of this form (map, list or scalar)."""
         return self.is_map if form == "map" else self.scalar if form == "scalar" else self.items is not None
 
     def is_whole(self, form: Form) -> bool:
-        """Return whether a value of this form is atomic, that is, owned as a single field without children.
+        """Return whether a value of this form (map, list or scalar) is owned as a single field without children.
 
-        A value of a form that the schema does not allow is always atomic.
+        If the schema does not allow the form, the result is always True.
         """
         if form == "map":
             return self.atomic or not self.is_map
@@ -67,10 +70,10 @@ class Schema:
 
 SCALAR = Schema(scalar=True)
 ANY = Schema(scalar=True, is_map=True, atomic=True)
-"""Any value, owned as a whole."""
+"""A schema that allows any value. A field manager owns the value as a whole."""
 ANY.items = ANY.rest = ANY
 FREE = Schema(scalar=True, is_map=True, items=ANY)
-"""Any value. The fields of a map are owned individually, whereas a list is owned as a whole."""
+"""A schema that allows any value. Field managers own the fields of a map individually, but own a list as a whole."""
 FREE.rest = FREE
 
 

@@ -14,7 +14,7 @@ from pysedna.testing.apiserver.builtin.types import type_of
 from pysedna.testing.apiserver.store.types import ResourceType
 
 _Default = Json | Callable[[Json], Json]
-"""Values for missing fields, or a function that adds them."""
+"""Defaults for one part of an object: either values for its missing fields, or a function that adds such values."""
 _POD_SPEC = {
     "restartPolicy": "Always",
     "terminationGracePeriodSeconds": 30,
@@ -35,7 +35,10 @@ def set_defaults(resource: ResourceType, obj: Json) -> Json:
 
 
 def set_server_fields(resource: ResourceType, obj: Json) -> Json:
-    """Return the object with the values that admission and storage add. The object must already have its defaults."""
+    """Return the object with the values that a real API server adds during admission and storage.
+
+    `set_defaults` must already have been applied to the object.
+    """
     name = type_of(resource.api_version, resource.kind)
     if name is not None:
         obj = {**empty(name), **obj}  # put back an empty status, because the store drops the status of a new object
@@ -161,7 +164,10 @@ def _job(obj: Json) -> Json:
 
 
 def set_job_selector(job: Json) -> Json:
-    """Return a new Job with the generated labels and selector that identify its pods, unless it sets manualSelector."""
+    """Return a new Job with the generated labels and selector that identify its pods.
+
+    A Job that sets manualSelector is returned unchanged.
+    """
     metadata, spec = job["metadata"], job["spec"]
     if spec["manualSelector"]:
         return job
@@ -318,7 +324,7 @@ _DEFAULTS: dict[str, dict[str, _Default]] = {
     "storageclasses.storage.k8s.io": {"": {"reclaimPolicy": "Delete", "volumeBindingMode": "Immediate"}},
     "validatingadmissionpolicies.admissionregistration.k8s.io": _ADMISSION_POLICY,
 }
-"""For each resource, the defaults to set in a decoded object, by dotted path and in the order of application.
+"""For each resource, maps dotted paths to the defaults to set at these paths. The entries are applied in order.
 
 The source is `pkg/apis/*/v1/defaults.go` in Kubernetes.
 """

@@ -1,4 +1,4 @@
-"""The stable built-in kinds, with what the store and discovery need to know about them."""
+"""The built-in kinds of the stable Kubernetes APIs, with the properties that the store and API discovery need."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Decodes objects of built-in kinds like the API server, by their Go types.
+"""Decodes objects of built-in kinds according to their Go types, as the API server does.
 
 A value of the wrong JSON type raises a 400 error, null counts as absent, and unknown fields are dropped. The result
 looks as if Go had encoded the object again: struct fields are present even if they are empty, and most other empty
@@ -35,14 +35,15 @@ _ZERO: dict[str, Any] = {"string": "", "[]uint8": "", "bool": False, "int32": 0,
 _ZERO_STRUCTS = {"intstr.IntOrString": 0, "meta.v1.MicroTime": None, "meta.v1.Time": None, "resource.Quantity": "0"}
 """The zero values of the Go structs that are encoded as a scalar in JSON."""
 _UNCHECKED = {"string": str, "bool": bool}
-"""The Go types for which every value of the given Python class is valid, so that no reader has to be called."""
+"""Maps a Go type to the Python class whose values are all valid for that type, and so need not be decoded."""
 
 
 Place: TypeAlias = "tuple[Place | list[str], str | int, str]"
 """The position of a value in an object, as a tuple of three items.
 
 The items are the `Place` of the enclosing value, the value's field name or index, and the Go type that declares the
-field. The top-level object has no enclosing value, so its first item is the list of the unknown fields dropped so far.
+field. The top-level object has no enclosing value. In its tuple, the first item is instead a list that collects the
+paths of the unknown fields that were dropped.
 """
 
 
@@ -53,9 +54,9 @@ class _Unreadable(Exception):
 def read(resource: ResourceType, obj: Json, old: Json | None = None) -> tuple[Json, list[str]]:
     """Return a copy of an object as the API server decodes it, and the paths of the dropped fields.
 
-    After a patch, `obj` shares its unchanged fields with `old`, and these fields are not decoded again. For custom
-    resources only the metadata is decoded, because the other fields depend on the CRD's schema. Raises BadRequestError
-    if a value cannot be decoded.
+    `old` is the object before the write, if there is one. After a patch, `obj` shares its unchanged top-level fields
+    with `old`, and these fields are not decoded again. For custom resources only the metadata is decoded, because the
+    other fields depend on the CRD's schema. Raises BadRequestError if a value cannot be decoded.
     """
     dropped: list[str] = []
     type = type_of(resource.api_version, resource.kind)
@@ -126,8 +127,8 @@ def _with_addresses(status: Json) -> Json:
 def _plan(type: str) -> dict[str, tuple[Reader, builtins.type | None, bool]]:
     """Return how to decode each field of a Go type.
 
-    Each tuple holds the field's reader, the Python class whose values can skip the reader (or None), and whether the
-    field is omitted when it is empty.
+    Each tuple holds three items: the function that decodes the field, the Python class whose values need no decoding
+    (or None), and whether the field is omitted when it is empty.
     """
     return {
         name: (
@@ -141,10 +142,10 @@ def _plan(type: str) -> dict[str, tuple[Reader, builtins.type | None, bool]]:
 
 @cache
 def empty(type: str) -> Json:
-    """Return the zero value of a struct as Go encodes it, with its nested structs and its scalars without `omitempty`.
+    """Return the zero value of a struct as Go encodes it in JSON.
 
-    Go also writes null for the lists and maps that lack `omitempty`. These nulls are left out here, because Python
-    clients do not expect them.
+    The result contains the nested structs, and the scalar fields that lack `omitempty`. Go also writes null for the
+    lists and maps that lack `omitempty`. These nulls are left out here, because Python clients do not expect them.
     """
     found: Json = {}
     for name, field in (fields(type) or {}).items():
@@ -236,7 +237,8 @@ def _quantity(value: Any, place: Place) -> Any:
 def _managed_fields(value: Any, place: Place) -> Any:
     """Check that `managedFields` is a list, and return it without decoding its entries.
 
-    The list is long and seldom changes, and `pysedna.testing.apiserver.apply.managers` validates its entries.
+    Decoding is skipped because the list is long and seldom changes. The entries are validated later, by
+    `pysedna.testing.apiserver.apply.managers`.
     """
     if not isinstance(value, list):
         raise _mismatch(value, place, _MANAGED_FIELDS)
@@ -257,7 +259,8 @@ def _bytes(value: Any, place: Place) -> Any:
 def _nested_schema(value: Any, place: Place) -> Any:
     """Decode a field that holds either a JSON schema or something else (a list or a bool).
 
-    Go decodes such a field separately and does not report its unknown fields, so they are not reported here either.
+    Go decodes such a field with a separate decoder, which does not report unknown fields inside the nested schema.
+    This function does not report them either.
     """
     return _reader(_SCHEMA)(value, ([], _path(place), _SCHEMA)) if isinstance(value, dict) else value
 
@@ -267,7 +270,7 @@ def _anything(value: Any, place: Place) -> Any:
 
 
 def _path(place: Place, *, indexes: bool = True) -> str:
-    """Return the path of a place, such as `spec.containers[0].image`.
+    """Return the path of a position in an object, such as `spec.containers[0].image`.
 
     With `indexes=False`, list indexes are omitted, as in the messages of Go's decoder.
     """
@@ -281,7 +284,7 @@ def _path(place: Place, *, indexes: bool = True) -> str:
 
 
 def _drop(place: Place) -> None:
-    """Record an unknown field."""
+    """Add the path of an unknown field to the list of dropped fields, which the outermost `Place` holds."""
     around = place[0]
     while not isinstance(around, list):
         around = around[0]
@@ -322,4 +325,4 @@ _SPECIAL: dict[str, Reader] = {
     "resource.Quantity": _quantity,
     "string": _scalar("string", str),
 }
-"""The readers for Go types with special decoding, which are not read as an ordinary struct, list or map."""
+"""The functions that decode the Go types that are not an ordinary struct, list or map, or that need special rules."""

@@ -17,15 +17,15 @@ _ANYTHING = {"meta.v1.FieldsV1": ANY, "runtime.RawExtension": ANY} | {
     f"apiextensions.v1.{name}": FREE
     for name in ("JSON", "JSONSchemaPropsOrArray", "JSONSchemaPropsOrBool", "JSONSchemaPropsOrStringArray")
 }
-"""The schemas of the Go types that hold arbitrary JSON. All other types without fields are scalars."""
+"""The schemas of the Go types that hold arbitrary JSON. Any other Go type that has no fields is treated as a scalar."""
 _KEY_DEFAULTS = {"string": "", "int32": 0, "int64": 0, "bool": False}
-"""The value to assume when a list item lacks a required field that is part of its key, by the field's type."""
+"""Maps a Go type to the value to assume for a required key field of that type, if a list item omits the field."""
 
 
 def schema_of(resource: ResourceType) -> Schema:
     """Return the server-side apply schema of a kind.
 
-    If a custom resource has no schema, the fields of all its maps are owned individually.
+    For a custom resource without an OpenAPI schema, field managers own each field of each map individually.
     """
     if resource.schema is not None:
         return resource.schema()
@@ -34,7 +34,10 @@ def schema_of(resource: ResourceType) -> Schema:
 
 
 def lazy_schema(openapi: Json | None) -> Callable[[], Schema]:
-    """Return a function that converts the openAPIV3Schema of a custom resource when it is first called."""
+    """Return a function that returns the server-side apply schema for the openAPIV3Schema of a custom resource.
+
+    The schema is converted only when that function is first called.
+    """
     return cache(lambda: custom_schema(openapi, _built_in(_METADATA)))
 
 
@@ -49,9 +52,9 @@ def _built_in(type: str) -> Schema:
 
 
 def _empty(type: str) -> Json:
-    """Return the fields that an object of this type has even if no manager has set them.
+    """Return the fields that an object of a Go type has even if no field manager has set them.
 
-    Unlike `empty`, this includes the lists and maps that Go encodes as null.
+    Unlike the result of `reading.empty`, this result includes the lists and maps that Go encodes as null.
     """
     found = dict(empty(type))
     for name, field in (fields(type) or {}).items():

@@ -28,7 +28,8 @@ class FieldType:
     numbers: tuple[int, ...] = ()
     """The protobuf field numbers that lead to this field, or an empty tuple if the field is not in protobuf.
 
-    The last number is the field's own. Any numbers before it belong to enclosing messages that JSON inlines.
+    The last number is the number of the field itself. Earlier numbers belong to embedded Go structs, which are nested
+    messages in protobuf, but whose fields appear directly in the enclosing object in JSON.
     """
     always: bool = False
     """Whether the field lacks Go's `omitempty`, so that it appears in JSON even if it is empty."""
@@ -59,7 +60,7 @@ def type_of(api_version: str, kind: str) -> str | None:
 def fields(type: str) -> Mapping[str, FieldType] | None:
     """Return the fields of a type by their JSON names, or None for a type without fields.
 
-    If a type has a single field named "", the type is encoded in JSON as the value of that field.
+    A type that is encoded in JSON as a plain value, and not as an object, has a single field named "" for that value.
     """
     found = _table()["types"].get(type)
     return None if found is None else {name: _parse_field(text) for name, text in found.items()}

@@ -68,7 +68,7 @@ def _keeps_tolerations(new: Json, old: Json) -> bool:
 
 
 def _fixed_part(spec: Json) -> Json:
-    """Return a pod spec without the fields that may change."""
+    """Return a pod spec without the fields that an update is allowed to change."""
     fixed = {name: value for name, value in spec.items() if name not in _CHANGEABLE}
     for field in ("containers", "initContainers"):
         fixed[field] = [{**container, "image": ""} for container in spec.get(field) or []]
@@ -192,7 +192,8 @@ def _cron_job(obj: Json, old: Json | None) -> Iterator[FieldError]:
     if spec["concurrencyPolicy"] not in (policies := ["Allow", "Forbid", "Replace"]):
         yield FieldError.unsupported("spec.concurrencyPolicy", spec["concurrencyPolicy"], policies)
     yield from _job_pod_problems(spec["jobTemplate"]["spec"]["template"]["spec"], "spec.jobTemplate.spec.template.spec")
-    if len(name) > 52:  # the names of a CronJob's Jobs are 11 characters longer, and must fit in a label value
+    # The names of a CronJob's Jobs are 11 characters longer than its own name, and must fit in a label value (63).
+    if len(name) > 52:
         yield FieldError.invalid("metadata.name", name, "must be no more than 52 characters")
 
 
@@ -219,7 +220,7 @@ def _job_change_problems(new: Json, old: Json) -> Iterator[FieldError]:
 
 
 def _immutable_part(template: Json) -> Json:
-    """Return the part of a pod template that must not change while its Job is suspended."""
+    """Return the part of a Job's pod template that is immutable even while the Job is suspended."""
     free = ("affinity", "containers", "nodeSelector", "schedulingGates", "tolerations")
     spec = template["spec"]
     containers = [{**container, "resources": None} for container in spec.get("containers") or ()]

@@ -1,7 +1,8 @@
 """The garbage collector: deletes objects whose owners are gone, for all kinds.
 
-The decisions are made by `ownership_rules`, using the metadata in `object_graph`. The collector writes through the API,
-so webhooks see its writes. Each write carries, as a precondition, the resource version that the decision was based on.
+The module `ownership_rules` decides what to do with each object, based on the metadata in the `ObjectGraph`. The
+collector writes through the API, so webhooks see its writes. Each write has a precondition: the object must still have
+the resource version that the decision was based on.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""An index of all objects by uid, owner and namespace, for the controllers that deal with every kind.
+"""An index of all objects by uid, owner and namespace, for controllers that handle objects of all kinds.
 
 Kubernetes builds such a graph from one informer per kind (`GraphBuilder` in `pkg/controller/garbagecollector`). Here
 the store updates the graph with each write. The graph is therefore never stale, and needs no thread or watch, however
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 class ObjectGraph:
     """The metadata of all objects in a registry.
 
-    The graph must be created and updated on the registry's thread. It may be read from any thread.
+    The graph must be created and updated on the thread that writes to the registry. It may be read from any thread.
     """
 
     def __init__(self, backend: Registry) -> None:
@@ -51,7 +51,8 @@ class ObjectGraph:
     def subscribe(self, listener: Listener) -> None:
         """Call `listener(old, new)` for every existing object now, and for every write from now on.
 
-        The arguments are the object's metadata before and after the write, or None. The listener must not block.
+        The arguments are the object's metadata before and after the write. `old` is None for a new object, and `new` is
+        None for a deleted object. The listener must not block.
         """
         with self._lock:
             self._listeners.append(listener)
@@ -71,7 +72,10 @@ class ObjectGraph:
         return self._select(self._by_namespace.get(namespace, ()))
 
     def was_deleted(self, owner_uid: str) -> bool:
-        """Return whether an owner that an existing object refers to was deleted, as opposed to never seen."""
+        """Return whether the owner with this uid existed and was deleted, as opposed to never having been seen.
+
+        A deleted owner is remembered only while some object still has an owner reference to it.
+        """
         with self._lock:
             return owner_uid in self._deleted_owners
 
@@ -86,9 +90,9 @@ class ObjectGraph:
         }
 
     def _select(self, uids: Iterable[str]) -> list[Object]:
-        """Return the objects with these uids, each with a served API version.
+        """Return the objects with these uids, each with its apiVersion set to a version that is served.
 
-        The version in which an object is stored may not be served, and then clients could not request it.
+        The stored apiVersion is not used, because clients could not request the object if that version is not served.
         """
         with self._lock:
             objects = [self._objects[uid] for uid in sorted(uids) if uid in self._objects]

@@ -85,7 +85,8 @@ def judge(
     waiting = tuple(uid for uid in gone if states[uid] is Owner.WAITING)
     if waiting and dependents:
         delete = Delete("Foreground")
-        # A dependent that is itself being deleted in the foreground may be waiting for this object, forming a cycle.
+        # If a dependent of `obj` is itself being deleted in the foreground, it might also be an owner of `obj`. In such
+        # an ownership cycle, each object would wait for the other forever.
         cycle = any(is_deleted_in_foreground(dependent) for dependent in dependents)
         return (Unblock(waiting), delete) if cycle else delete
     return Delete(_propagation(obj))

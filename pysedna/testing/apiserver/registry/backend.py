@@ -1,6 +1,6 @@
-"""The API without HTTP: defaults, validation, admission and subresources on top of the store.
+"""`Registry`: adds defaults, validation, admission and subresources on top of the store, independently of HTTP.
 
-Not thread-safe. Reads use `store` directly, writes go through `Writes`.
+A registry is not thread-safe. To read objects, use `Registry.store` directly. To write them, use the class `Writes`.
 """
 
 import logging
@@ -35,8 +35,8 @@ _JOB_FIELDS = ("backoffLimitPerIndex", "manualSelector", "maxFailedIndexes", "po
 class WriteOptions:
     """The options of a write.
 
-    By default, unknown fields cause a warning. With `strict` they cause an error, and with `quiet` they are dropped
-    silently.
+    By default, unknown fields in the object are dropped with a warning. With `strict` they cause an error, and with
+    `quiet` they are dropped silently.
 
     `manager` is the field manager that will own the fields that the write changes. With `force`, a server-side apply
     takes over conflicting fields from other managers.
@@ -55,13 +55,13 @@ class SavedState(Protocol):
     """Persists the objects of a registry across restarts."""
 
     version: int
-    """The newest resource version of the last run."""
+    """The newest resource version that was saved before the restart."""
 
     def objects(self) -> Iterator[tuple[str, Json]]:
         """Yield all saved objects, each with the qualified name of its resource, such as `deployments.apps`."""
 
     def append(self, event: Event) -> None:
-        """Save one write before it is acknowledged."""
+        """Save one write. This method is called before the client gets its response."""
 
     def reject(self, problem: str) -> NoReturn:
         """Raise the error that says why the objects cannot be restored."""
@@ -75,7 +75,7 @@ class Registry:
     :param new_suffix: a function that returns the suffix to append to a generateName
     :param standalone: whether the registry is used without the embedded cluster, as in `FakeClient`. A standalone
         registry starts without namespaces, and accepts objects in namespaces that do not exist. It also accepts the
-        fields that the controllers of the embedded cluster do not implement.
+        Job fields that the embedded cluster rejects because its Job controller does not implement them.
     """
 
     def __init__(
@@ -168,7 +168,7 @@ class Registry:
         """Raise an error if the namespace does not exist or is terminating."""
         given = obj["metadata"].get("namespace")
         if given and given != namespace:
-            return  # the store reports the namespace mismatch later
+            return  # the object names a different namespace than the request, which the store will report as an error
         look_up = self.store.find if self._standalone else self.store.get
         found = look_up(self._namespaces.resource, ObjectKey("", namespace))
         if found is not None and "deletionTimestamp" in found.object["metadata"]:
@@ -329,7 +329,10 @@ def _reread(served: list[Kind], objects: Iterable[Json]) -> Iterator[Json]:
 
 @contextmanager
 def decoding(kind: str) -> Iterator[None]:
-    """Turn the exceptions that values of the wrong type cause into a 400 error, as a typed decoder would report."""
+    """Turn the exceptions that are caused by values of the wrong type into a 400 error.
+
+    A real API server reports such values with a 400 error when it decodes the request into Go types.
+    """
     try:
         yield
     except (AttributeError, KeyError, TypeError, ValueError) as error:

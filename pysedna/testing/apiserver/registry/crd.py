@@ -1,7 +1,8 @@
 """CustomResourceDefinitions: validation, defaults, status, and the kinds that they define.
 
-A definition is established as soon as it is created. If a definition uses a feature that the embedded cluster lacks,
-such as conversion webhooks, the definition is rejected, so that the feature is not silently ignored.
+A CustomResourceDefinition gets the condition Established as soon as it is created. If a definition uses a feature that
+the embedded cluster lacks, such as conversion webhooks, the definition is rejected instead of the feature being
+silently ignored.
 """
 
 import re
@@ -28,7 +29,7 @@ _TYPES = ("array", "boolean", "integer", "number", "object", "string")
 
 
 def set_defaults(crd: Json) -> Json:
-    """Return a definition with default values for its optional names and its conversion strategy."""
+    """Return a CustomResourceDefinition with default values for its optional names and its conversion strategy."""
     spec = dict(crd.get("spec") or {})
     names = dict(spec.get("names") or {})
     kind = names.get("kind") or ""
@@ -40,7 +41,10 @@ def set_defaults(crd: Json) -> Json:
 
 
 def prepare(crd: Json, old: Json | None, *, now: str) -> Json:
-    """Validate a definition, and return it with its defaults and status. Raises `InvalidError` if it is invalid."""
+    """Validate a CustomResourceDefinition, and return it with its defaults and status.
+
+    Raises `InvalidError` if the definition is invalid.
+    """
     crd = set_defaults(crd)
     spec, names = crd["spec"], crd["spec"]["names"]
     problems = list(_problems(crd))
@@ -64,7 +68,7 @@ def prepare(crd: Json, old: Json | None, *, now: str) -> Json:
 
 
 def kinds(crd: Json) -> list[Kind]:
-    """Return the kinds that a stored definition serves, one per version."""
+    """Return one `Kind` for each version that a stored CustomResourceDefinition serves."""
     spec, names = crd["spec"], crd["spec"]["names"]
     storage = next(version for version in spec["versions"] if version.get("storage"))
     served = []
@@ -100,10 +104,10 @@ def kinds(crd: Json) -> list[Kind]:
 
 
 def webhook_versions(crd: Json) -> list[str]:
-    """Return the versions of a definition that only a conversion webhook can provide.
+    """Return the versions of a CustomResourceDefinition that only a conversion webhook can provide.
 
-    `prepare` rejects definitions with a conversion webhook, but a fake client serves its initial definitions without
-    calling `prepare`.
+    Such versions occur only in a `FakeClient`, which serves its initial definitions without validating them. Everywhere
+    else, `prepare` rejects a definition that has a conversion webhook.
     """
     spec = crd["spec"]
     converted = (spec.get("conversion") or {}).get("strategy") == "Webhook"
@@ -120,7 +124,7 @@ def _custom(version: Json) -> CustomVersion:
 
 
 def _columns(version: Json) -> Iterator[Column]:
-    """Yield the printer columns of a version.
+    """Yield the printer columns of one version of a CustomResourceDefinition.
 
     A real API server accepts a column whose JSONPath it cannot parse, but omits that column and all later columns from
     its tables. This function does the same.
@@ -217,7 +221,8 @@ def _value_problems(schema: Json, path: str) -> Iterator[FieldError]:
 def _structure_problems(schema: Json, path: str, *, has_old: bool = True) -> Iterator[FieldError]:
     """Check that a schema declares a type for every value that needs one, and that its defaults are valid.
 
-    `has_old` is False inside a list whose items cannot be matched with their previous values during an update.
+    `has_old` says whether the previous value of this part of an object can be found during an update. It is False
+    inside a list that is not of type "map", because the items of such a list have no keys to match them by.
     """
     for word in ("$ref", "uniqueItems"):
         if schema.get(word):

@@ -25,7 +25,10 @@ _MISSING_LIBRARY = re.compile(
 
 
 def unsupported_function(error: Exception) -> str:
-    """Return the name of the function that caused an error because only a real API server has it, or "" if none did."""
+    """Return the name of the CEL function that caused `error`, if only a real API server has that function.
+
+    Return "" for any other error.
+    """
     found = _MISSING_LIBRARY.search(str(error))
     return (found[1] or found[2]) if found else ""
 
@@ -44,7 +47,7 @@ class Expressions:
         self._compiled = lru_cache(maxsize=1000)(environment.compile)
 
     def compile_error(self, expression: str, *types: cel.Type, skippable: bool = False) -> str:
-        """Return an error message if an expression does not compile or has none of the result `types`, else "".
+        """Return an error message if an expression does not compile or its result type is not in `types`, else "".
 
         If `skippable` is set, it is not an error to use functions that only a real API server has.
         """

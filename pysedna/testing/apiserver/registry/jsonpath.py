@@ -4,7 +4,7 @@ The dialect differs from RFC 9535 in three ways:
 
 - A backslash escapes a dot in a name, even between quotes.
 - Indexes apply only to lists.
-- A filter is a single comparison, which is false if the field is missing.
+- A filter is a single comparison, which is false if the compared field is missing.
 """
 
 import json

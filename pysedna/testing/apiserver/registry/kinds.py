@@ -19,7 +19,10 @@ WRITE_VERBS = ("create", "delete", "deletecollection", "patch", "update")
 
 @dataclass(frozen=True, slots=True)
 class Kind:
-    """One served version of a resource. For a custom resource, `custom` holds that version's part of the CRD."""
+    """One served version of a resource.
+
+    For a custom resource, `custom` holds the schema, printer columns and scale subresource of this version.
+    """
 
     resource: ResourceType
     version: str
@@ -31,7 +34,10 @@ class Kind:
     returns_deleted: bool = False
     """Whether the response to a delete is the object instead of a Status."""
     review: bool = False
-    """Whether this is a review kind, such as SubjectAccessReview, whose objects are answered but not stored."""
+    """Whether this is a review kind, such as SubjectAccessReview.
+
+    Creating an object of such a kind returns an answer in its status, but stores nothing.
+    """
     custom: CustomVersion | None = field(default=None, compare=False)
 
     @property
@@ -87,7 +93,7 @@ class Kinds:
         self.generation = 0
         """A counter that increases when the served kinds change.
 
-        Clients use it to decide whether their copy of the OpenAPI document is current.
+        The counter is part of the URLs of the OpenAPI documents, so that clients notice when their copy is outdated.
         """
         for kind in kinds:
             self.add(kind)
@@ -149,7 +155,7 @@ class Column:
 
 @dataclass(frozen=True, slots=True)
 class Scale:
-    """The dotted paths of a scale subresource."""
+    """The dotted paths of the fields that a scale subresource exposes: desired replicas, current replicas, selector."""
 
     spec: str
     status: str

@@ -22,8 +22,9 @@ _FIELD = "managedFields"
 def update_managed_fields(resource: ResourceType, old: Json | None, new: Json, writer: Writer) -> Json:
     """Return `new` with its `managedFields` updated for a create (`old` is None), replace or patch.
 
-    `new` must already have its defaults. An existing object without field managers gets none until its first
-    server-side apply. If the managers cannot be determined, `managedFields` stays as it was, and the write continues.
+    `new` must already have its defaults. If an existing object has no field managers, this function adds none: the
+    object gets field managers only with its first server-side apply. If the field managers cannot be computed,
+    `managedFields` stays as it was, and no error is raised.
     """
     before = None if old is None else old["metadata"].get(_FIELD)
     entries = before
@@ -84,10 +85,10 @@ def server_side_apply(resource: ResourceType, old: Json | None, config: Json, wr
 
 
 def _initial_managers(resource: ResourceType, before: Any, new: Json, writer: Writer) -> Managers:
-    """Return the field managers from which a write starts.
+    """Return the field managers to which the changes of a write are added.
 
-    These are normally the stored managers, but a client may replace them by sending its own `managedFields`. For
-    built-in kinds, sending an empty list removes all managers.
+    These are normally the field managers of the stored object (`before`), but a client can replace them by sending its
+    own `managedFields`. For built-in kinds, sending an empty list removes all field managers.
     """
     given = new["metadata"].get(_FIELD)
     if given is None or writer.subresource or given == before:
@@ -110,7 +111,10 @@ def _entries(managers: Managers, before: Any) -> list[Json] | None:
 
 
 def _reset_fields(resource: ResourceType, writer: Writer) -> tuple[Collection[str], Collection[str]]:
-    """Return the top-level fields and the metadata fields that a write to this endpoint cannot change."""
+    """Return the top-level fields and the metadata fields that a write cannot change.
+
+    The result depends on whether the write goes to the status subresource.
+    """
     if writer.subresource != "status":
         return (("status",) if "status" in resource.subresources else ()), (_FIELD,)
     if not resource.status_metadata:
@@ -134,7 +138,10 @@ def _without(fields: Json, names: Collection[str]) -> Json:
 
 
 def _with_other_part(resource: ResourceType, old: Json | None, part: Json, writer: Writer) -> Json:
-    """Return the part of an object that the write changed, combined with the fields of `old` that it cannot change."""
+    """Return a whole object, made of `part` and of the fields of `old` that the write cannot change.
+
+    `part` holds the fields that the write can change, with their new values.
+    """
     if old is None:
         return part
     fields, metadata = _reset_fields(resource, writer)

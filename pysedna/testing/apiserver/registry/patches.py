@@ -29,7 +29,8 @@ Without a limit, a few dozen copy operations could exhaust any amount of memory.
 _MAY_DIFFER_IN_YAML = re.compile(rb"[\x7f-\xff]|\\u[dD]")
 """Matches the characters and escapes that a YAML parser may read differently than a JSON parser.
 
-Kubernetes parses the body of an apply request as YAML. If nothing matches, the faster JSON parser has the same result.
+Kubernetes parses the body of an apply request as YAML. If this pattern does not match a JSON body, both parsers give
+the same result, and the faster JSON parser is used.
 """
 
 
@@ -71,8 +72,8 @@ def read(media_type: str, body: bytes) -> Any:
             if media_type != APPLY:
                 raise BadRequestError(f"error decoding patch: {error}") from error
     try:
-        # Like kubectl, `yaml.load` falls back to JSON if the text is not valid YAML. The API server does not, so
-        # prevent the fallback by adding the document marker "---".
+        # Like kubectl, `yaml.load` parses text that is not valid YAML as JSON. The API server rejects such text. To
+        # reject it here too, prepend the YAML document marker "---", which is not valid in JSON.
         return documents.normalize(yaml.load(b"--- " + body if body.startswith(b"{") else body))
     except ValueError as error:
         raise BadRequestError(f"error decoding YAML: {error}") from error

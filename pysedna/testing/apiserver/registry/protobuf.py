@@ -1,4 +1,4 @@
-"""Decodes protobuf bodies of built-in kinds, as client-go sends them, into the JSON that Go would have sent instead.
+"""Converts the protobuf request bodies that client-go sends for built-in kinds to the equivalent JSON.
 
 The JSON form depends on Go's rules for empty values: `omitempty` omits empty lists, maps and strings, zero numbers and
 unset pointers, but never structs.
@@ -91,7 +91,10 @@ def _varint(data: memoryview, at: int) -> tuple[int, int]:
 
 
 def _last(message: Message, number: int) -> Value:
-    """Return the last value of a field, which is the value that counts in protobuf, or None if the field is absent."""
+    """Return the last value of a field, or None if the field is absent.
+
+    If a field that is not a list occurs several times in a message, protobuf uses the last value.
+    """
     values = message.get(number)
     return values[-1] if values else None
 
@@ -107,7 +110,10 @@ def _bytes(value: Value) -> memoryview:
 
 @cache
 def _reader(type: str) -> Reader:
-    """Return the function that decodes a value of a Go type. For None, that function returns the type's zero value."""
+    """Return the function that decodes a protobuf value of a Go type.
+
+    If that function is called with None (an absent field), it returns the type's zero value.
+    """
     special = _SPECIAL.get(type)
     if special is not None:
         return special
@@ -136,7 +142,7 @@ def _reader(type: str) -> Reader:
 
 
 def _field(field: FieldType, message: Message) -> Any:
-    """Return the JSON value of a field, which is None for an unset pointer and an empty list or map."""
+    """Return the JSON value of a field. The value is None for an unset pointer, an empty list or an empty map."""
     type, values = field.type, message.get(field.numbers[-1])
     if values is None and (field.pointer or type == "[]uint8"):
         return None
@@ -199,9 +205,10 @@ def _int_or_string(value: Value) -> int | str:
 
 
 def _schema_or(other: Callable[[Message], Any], *, schema: int) -> Reader:
-    """Return the reader for a union type that holds either a JSON schema or some other value.
+    """Return the function that decodes a union type, which holds either a JSON schema or some other value.
 
-    If the message has the field number `schema`, that field is read as a JSON schema. Otherwise `other` reads it.
+    :param other: the function that decodes the message if the message holds no JSON schema
+    :param schema: the number of the protobuf field that holds the JSON schema
     """
 
     def read(value: Value) -> Any:
@@ -236,4 +243,4 @@ _SPECIAL: dict[str, Reader] = {
     "resource.Quantity": lambda value: _string(_last(_message(value), 1)) or "0",
     "runtime.RawExtension": _json,
 }
-"""The readers for Go types with special decoding, whose JSON form is not simply an object with their Go fields."""
+"""The functions that decode the Go types whose JSON form is not simply an object with their Go fields."""

@@ -3,9 +3,9 @@
 Rules are compiled when their CustomResourceDefinition is written, and evaluated at each write of an object. In a rule,
 `self` is the value whose schema has the rule, and `oldSelf` is the same value before an update.
 
-Rules are compiled without the types of the fields. A misspelled field name therefore causes an error only when an
-object is written, whereas a real API server already rejects the definition. A rule that only a real API server can
-evaluate is skipped.
+Rules are compiled without knowing the types of the fields. A misspelled field name in a rule therefore causes an error
+only when an object is written. A real API server detects this mistake earlier and rejects the CustomResourceDefinition.
+A rule that only a real API server can evaluate is skipped.
 """
 
 import re
@@ -25,7 +25,10 @@ UNCHECKED = FieldError.invalid(
     "some validation rules were not checked because the object was invalid; "
     "correct the existing errors to complete validation",
 )
-"""Reported instead of evaluating rules if an object violates its schema in a way that rules do not expect."""
+"""The error that says that the CEL rules were not evaluated.
+
+It is reported if an object violates its schema so badly that the rules could fail, for example with a wrong type.
+"""
 
 # Matches errors that our evaluator raises for rules that a real API server can evaluate. A real API server supports
 # dates and durations, and allows more iterations.
@@ -45,7 +48,7 @@ _EXPRESSIONS = Expressions("self", "oldSelf")
 def definition_problems(schema: Json, path: str, *, has_old: bool = True) -> Iterator[FieldError]:
     """Yield the errors in the rules of one schema node, which is at `path` in the CustomResourceDefinition.
 
-    `has_old` says whether a value of this node can be matched with its previous value during an update.
+    `has_old` says whether the previous value of this node, which rules read as `oldSelf`, can be found in an update.
     """
     for index, rule in enumerate(schema.get(RULES) or ()):
         where = f"{path}.{RULES}[{index}]"
@@ -122,7 +125,10 @@ def _field_error(rule: Mapping[str, str], path: str, value: object, text: str) -
 
 
 def _places(schema: Json, steps: _Steps) -> Iterator[tuple[_Steps, Json]]:
-    """Yield each schema node that has rules, with the path steps that lead from the object's root to its values."""
+    """Yield each schema node that has CEL rules, together with the path steps to the values that the node describes.
+
+    A step is a field name, or `_EACH` for all items of a list or map.
+    """
     if schema.get(RULES):
         yield steps, schema
     for name, child in (schema.get("properties") or {}).items():
@@ -133,7 +139,10 @@ def _places(schema: Json, steps: _Steps) -> Iterator[tuple[_Steps, Json]]:
 
 
 def _values(value: Any, old: Any, schema: Json, steps: _Steps, path: str) -> Iterator[tuple[str, Any, Any]]:
-    """Follow `steps` from `value`, and yield the path, the value and the old value of each non-null value reached."""
+    """Yield the path, the value and the old value of each non-null value that `steps` lead to, starting at `value`.
+
+    A step is a field name, or `_EACH` for all items of a list or map.
+    """
     if value is None:
         return
     if not steps:

@@ -1,8 +1,9 @@
 """Structural schemas of custom resources: pruning, defaulting and validation of objects.
 
-Objects are validated with the library jsonschema. For this, the schema's extensions (nullable, int-or-string) are
-rewritten as plain JSON Schema, and the errors are reworded to match the API server's messages. Patterns use RE2 syntax.
-Pruning and defaulting are implemented in this module, and CEL rules in the module `rules`.
+Objects are validated with the library jsonschema. That library does not know the Kubernetes extensions (nullable,
+int-or-string), so they are rewritten as plain JSON Schema. The library's errors are reworded to match the API server's
+messages. Patterns use RE2 syntax. Pruning and defaulting are implemented in this module, and CEL rules in the module
+`rules`.
 """
 
 import copy
@@ -36,7 +37,7 @@ _COPIED = frozenset({"enum", "format", "multipleOf", "pattern", "required", "uni
     f"{end}{what}" for end in ("min", "max") for what in ("imum", "Length", "Items", "Properties")
 ) | {"exclusiveMinimum", "exclusiveMaximum"}
 
-# After an error with one of these reasons, CEL rules are not evaluated, because a value may not have the expected type.
+# After an error with one of these reasons, CEL rules are not evaluated, because a value might have an unexpected type.
 _BLOCKING = frozenset(f"FieldValue{what}" for what in ("NotSupported", "Required", "TooLong", "TooMany", "TypeInvalid"))
 
 format_checker = FormatChecker(formats=())
@@ -84,7 +85,7 @@ class StructuralSchema:
 
     @property
     def skipped_rules(self) -> Mapping[str, str]:
-        """The rules that `problems` has skipped so far because they need a real API server, with the reasons."""
+        """The CEL rules that `problems` has skipped so far because they need a real API server, with the reasons."""
         return self._rules.skipped
 
     def prune(self, obj: Json) -> tuple[Json, list[str]]:
@@ -102,7 +103,7 @@ class StructuralSchema:
         errors = (error for error in self._validator.iter_errors(obj) if not _is_ratcheted(error, obj, old))
         found = [problem for error in errors for problem in _field_errors(error)]
         repeated = list(duplicates(obj, self._schema))
-        # If the old object already had a duplicate in any list, the update may have duplicates in every list.
+        # Duplicate list items are tolerated in all lists of the new object if the old object had one in any list.
         if repeated and not any(duplicates(old, self._schema)):
             found += repeated
         if self._rules and any(problem.reason in _BLOCKING for problem in found):
@@ -120,7 +121,8 @@ class StructuralSchema:
 def _is_ratcheted(error: ValidationError, new: Any, old: Any) -> bool:
     """Return whether an error is about a value that the update leaves unchanged.
 
-    Validation ratcheting (KEP-4008) ignores such errors. Lists are compared as a whole.
+    Kubernetes ignores such errors, which it calls validation ratcheting (KEP-4008). A value inside a list counts as
+    unchanged only if the whole list is unchanged.
     """
     if old is not None and not error.absolute_path:
         return all(new.get(name) == old.get(name) for name in {*new, *old} - {"metadata", "status"})
@@ -243,7 +245,10 @@ def _field_errors(error: ValidationError) -> Iterator[FieldError]:
 
 
 def _rule_text(rule: str, limit: object, error: ValidationError) -> str:
-    """Return the error text for a schema keyword: the API server's for common keywords, otherwise jsonschema's."""
+    """Return the error text for a violated schema keyword, such as `minimum`.
+
+    Common keywords get the wording of the API server. All other keywords get the message from jsonschema.
+    """
     exclusive = isinstance(error.schema, Mapping) and error.schema.get(f"exclusive{rule.capitalize()}")
     bound = f"{'' if exclusive else 'or equal to '}{limit}"
     texts = {

@@ -1,7 +1,8 @@
 """Carries out write requests: decodes the body, calls the admission webhooks, and updates the store.
 
 Writes are coroutines because they wait for webhooks. If there are no webhooks, a write finishes without suspending.
-No lock is held during a webhook call. If the object changes in the meantime, the write starts again from the new state.
+No lock is held during a webhook call. If another request changes the object during the call, the write starts again
+with the changed object.
 """
 
 from collections.abc import Callable
@@ -139,7 +140,7 @@ class Writes:
     async def delete_collection(
         self, kind: Kind, deletion: DeleteOptions, options: WriteOptions, **selection: Any
     ) -> Listing:
-        """Delete all matching objects, and return them as they were before."""
+        """Delete all matching objects, and return them as they were before the deletion."""
         chosen = self._store.list(kind.resource, **selection)
         for stored in chosen.items:
             # As in Kubernetes, the admission request has an empty name. Webhooks find the name in oldObject.
@@ -170,8 +171,8 @@ class Writes:
     ) -> Stored:
         """Call `change` with the current object (or its Scale, for the scale subresource), and store the result.
 
-        Other writes can happen while the webhooks are being called. If such a write changes the object, the update
-        starts again from the new state.
+        Another request can change the object while the webhooks are being called. In that case the update starts again,
+        and `change` is called with the changed object.
         """
         scaled = subresource == "scale"
         review = self._review("UPDATE", kind, key, subresource, options)

@@ -1,7 +1,7 @@
 """A versioned object store in memory that follows the rules of the Kubernetes API server.
 
 The store uses no I/O, clock, lock or thread. The embedded cluster (`pysedna.testing.cluster`) serves it over HTTP, and
-`pysedna.testing.FakeClient` calls it directly, so both behave alike.
+`pysedna.testing.FakeClient` calls it directly, so the cluster and the fake client behave alike.
 
 - `Store` holds all resources, with one `resourceVersion` counter and one bounded history of events. Each write creates
   one version, and a write that changes nothing creates none. Deleting a pod creates two versions, because the pod
@@ -10,7 +10,8 @@ The store uses no I/O, clock, lock or thread. The embedded cluster (`pysedna.tes
 - `Stored` is one version of an object. It holds a plain dict, which must not be changed, and the object's JSON, which
   is encoded only once.
 - `Store.list` can return any version that is still in the history. `Store.watch` returns a `Watch`, which the caller
-  polls. A `Watch` buffers no events, so a slow reader uses no extra memory, but eventually gets an `ExpiredError`.
+  polls. A `Watch` buffers no events, so a slow reader uses no extra memory. A reader that falls behind the oldest event
+  in the history gets an `ExpiredError`.
 - Errors are `informers.errors.ApiError`s with the API server's reasons, messages, details and causes.
 
 The caller must serialize all calls, with a lock or an event loop. The caller also provides the time, through the

@@ -59,7 +59,7 @@ def mark(table: Table, old: Json, options: DeleteOptions, now: float) -> Json | 
         deleting = table.hooks.deleting
         old = deleting(old) if deleting is not None else old
     elif grace < metadata.get("deletionGracePeriodSeconds", 0):
-        # Another delete can only shorten the grace period, which starts at the first delete.
+        # A repeated delete can only shorten the grace period. The shorter period is counted from the first delete.
         asked = unix_time(metadata["deletionTimestamp"], now) - metadata["deletionGracePeriodSeconds"]
         metadata["deletionTimestamp"] = rfc3339(asked + grace)
         metadata["deletionGracePeriodSeconds"] = grace

@@ -22,7 +22,10 @@ UNSUPPORTED = "not supported by the embedded cluster, use a real API server"
 
 @dataclass(frozen=True, slots=True)
 class FieldError:
-    """One problem with one field. `reason` is the type of the cause (FieldValueInvalid, FieldValueRequired, ...)."""
+    """One validation error in one field.
+
+    `reason` is its reason in the `causes` of the error response, such as FieldValueInvalid or FieldValueRequired.
+    """
 
     field: str
     message: str
@@ -48,7 +51,7 @@ class FieldError:
 
 
 def quote(value: object) -> str:
-    """Format a value like Go's field errors."""
+    """Format a value as it appears in the validation errors of the API server."""
     return msgspec.json.encode(value, order="sorted").decode()
 
 
@@ -136,7 +139,7 @@ def continue_too_old(token: str) -> ExpiredError:
 
 
 def too_large(version: int, current: int) -> ServerTimeoutError:
-    """Return the 504 error for a version that the store has not reached yet."""
+    """Return the 504 error for a resource version that is newer than the store's latest version."""
     cause = {"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}
     return ServerTimeoutError(
         f"Timeout: Too large resource version: {version}, current: {current}",

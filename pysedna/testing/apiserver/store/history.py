@@ -11,7 +11,10 @@ _version = attrgetter("version")
 
 
 class Table:
-    """The objects and events of one resource, sorted by path (`namespace/name` or `name`) like the keys in etcd."""
+    """The objects of one resource, and the events of their recent changes.
+
+    The objects are sorted by their path (`namespace/name` or `name`), like the keys in etcd.
+    """
 
     def __init__(self, resource: ResourceType, hooks: Hooks) -> None:
         self.resource = resource
@@ -44,7 +47,8 @@ class Table:
     def overlay(self, version: int) -> dict[str, Stored | None]:
         """Return the state at `version` of every object that has changed since then.
 
-        The result maps the path of each such object to its earlier state, or to None if it did not exist yet.
+        The result maps the path (`namespace/name`) of each such object to its state at `version`, or to None if the
+        object did not exist at that version.
         """
         changed: dict[str, Stored | None] = {}
         for event in self.events_after(version):
@@ -52,9 +56,10 @@ class Table:
         return changed
 
     def walk(self, start: str, namespace: str, overlay: Mapping[str, Stored | None]) -> Iterator[Stored]:
-        """Yield the objects in the order of their paths, beginning at the path `start`.
+        """Yield the objects in the order of their paths (`namespace/name`), beginning at the path `start`.
 
-        An empty `namespace` means all namespaces. The entries of `overlay` take the place of the current objects.
+        An empty `namespace` means all namespaces. `overlay` maps paths to earlier states of objects, which are yielded
+        instead of the current states.
         """
         if overlay:
             paths = sorted({*self._paths, *overlay})

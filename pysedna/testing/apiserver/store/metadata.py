@@ -19,7 +19,10 @@ _GENERATED_NAME_BASE = 58  # 63 minus five random characters
 
 
 def for_create(resource: ResourceType, obj: Json, namespace: str) -> Json:
-    """Return a copy of a new object with valid metadata and its namespace. Its name may still have to be generated."""
+    """Return a copy of a new object, with its metadata checked and its namespace set.
+
+    If the object has only a generateName, the caller must still generate the name.
+    """
     metadata = _metadata(obj)
     _check_namespace(resource, metadata, namespace)
     if metadata.get("resourceVersion") not in (None, "", "0"):
@@ -54,7 +57,8 @@ def generate_name(prefix: str, suffix: str) -> str:
 def for_update(resource: ResourceType, key: ObjectKey, old: Stored, obj: Json, subresource: str | None) -> Json:
     """Return the object that results from updating `old` with `obj`.
 
-    The preconditions (uid and resourceVersion) are checked, and fields that the endpoint may not change are ignored.
+    The preconditions (uid and resourceVersion) are checked. Changes to fields that the request is not allowed to write,
+    such as `spec` in an update of the status subresource, are ignored.
     """
     metadata = _metadata(obj)
     _check_namespace(resource, metadata, key.namespace)
@@ -178,7 +182,7 @@ def _next_metadata(resource: ResourceType, old: Json, new: Json) -> Json:
 
 
 def _subresource(old: Json, new: Json, subresource: str) -> Json:
-    """Return `old` with the fields that the subresource updates."""
+    """Return `old`, with the fields that belong to the subresource taken from `new`."""
     updated = dict(old)
     for child in _SUBRESOURCES[subresource]:
         _keep(updated, new, child)

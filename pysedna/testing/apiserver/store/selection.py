@@ -65,7 +65,7 @@ class Listing:
     version: int
     continue_: str = ""
     remaining: int | None = None
-    """The number of objects after this page. None on the last page, or if a selector makes the number unknown."""
+    """The number of objects after this page. None on the last page, and in a list with a label or field selector."""
 
 
 def encode_continue(version: int, start: str) -> str:
@@ -74,7 +74,7 @@ def encode_continue(version: int, start: str) -> str:
 
 
 def decode_continue(token: str) -> tuple[int, str]:
-    """Return the resource version and the path at which a continue token resumes the list.
+    """Return the resource version and the position (`namespace/name`) at which a continue token resumes the list.
 
     The version -1 stands for the latest version. Raises `BadRequestError` if the token is malformed.
     """

@@ -46,9 +46,12 @@ class Store:
         self._tables: dict[str, Table] = {}
         self._held_events = 0
         self.version = version
-        """The version of the last write."""
+        """The resource version of the last write."""
         self.compacted = version
-        """The version up to which the history was compacted. Older watches and lists raise `ExpiredError`."""
+        """The resource version up to which the history was compacted.
+
+        Watches and lists that ask for an older resource version raise `ExpiredError`.
+        """
 
     # Resources
 
@@ -66,7 +69,10 @@ class Store:
         self._held_events -= len(table.events) if table is not None else 0
 
     def restore(self, resource: ResourceType, objects: Iterable[Json]) -> None:
-        """Add objects from an earlier store unchanged, without events, new versions or hooks."""
+        """Add objects that an earlier store has saved. They keep their resource versions, and cause no events.
+
+        The hooks of the resource are not called.
+        """
         table = self._table(resource)
         for obj in objects:
             meta = obj["metadata"]
@@ -106,7 +112,7 @@ class Store:
         resource_version: str | None = None,
         resource_version_match: str | None = None,
     ) -> Listing:
-        """Return one page of the objects at one version, sorted by namespace and name.
+        """Return one page of the objects as they were at one resource version, sorted by namespace and name.
 
         :raises BadRequestError: a selector or the continue token is invalid
         :raises InvalidError: the options cannot be combined
@@ -142,8 +148,8 @@ class Store:
 
         Without a resource version, or with "0", the watch starts with an ADDED event for each current object.
 
-        If the version was compacted, the error is raised by the first `Watch.poll` and not by this method. A real API
-        server also reports that error only after it has sent its 200 response.
+        If the history of `resource_version` was compacted, `ExpiredError` is raised by the first `Watch.poll` and not
+        by this method. A real API server, too, reports that error only after it has sent its 200 response.
         """
         table = self._table(resource)
         selection = Selection.parse(resource, namespace, label_selector, field_selector)
@@ -190,7 +196,8 @@ class Store:
             raise failures.already_exists(resource, name)
         new = metadata.set_identity(draft, name=name, uid=self._new_uid(), now=self._now())
         new = _prepare(table, new, None, None)
-        if taken is not None:  # a real server validates an object before etcd tells it that the name is taken
+        # Report a name conflict only after validation, because a real API server validates before it writes to etcd.
+        if taken is not None:
             raise failures.already_exists(resource, name, deleting="deletionTimestamp" in taken.object["metadata"])
         return self._commit("ADDED", table, resource.key(namespace, name), new, None, dry_run)
 
@@ -213,7 +220,8 @@ class Store:
         """Replace an object, or the part that a subresource (status, finalize, binding) updates.
 
         If the object is being deleted and the update removes its last finalizer, the object is removed. An update that
-        changes nothing returns the stored version. Errors raised by the hooks are passed on.
+        changes nothing returns the stored object, with its old resource version. Errors raised by the hooks are passed
+        on.
 
         :raises NotFoundError: the object does not exist
         :raises ConflictError: the resourceVersion or uid does not match the stored object
@@ -263,7 +271,7 @@ class Store:
         field_selector: str | None = None,
         dry_run: bool = False,
     ) -> Listing:
-        """Delete all matching objects, each with its own version. Return the objects as they were before."""
+        """Delete all matching objects one by one, and return them as they were before the deletion."""
         chosen = self.list(resource, namespace=namespace, label_selector=label_selector, field_selector=field_selector)
         for stored in chosen.items:
             self.delete(resource, stored.key, options, dry_run=dry_run)
@@ -272,7 +280,10 @@ class Store:
     # History
 
     def compact(self, version: int | None = None) -> None:
-        """Remove the events up to `version` (default: all), so that older versions are expired."""
+        """Remove the events up to `version` (by default all events) from the history.
+
+        Afterwards, lists and watches that ask for an older resource version raise `ExpiredError`.
+        """
         version = self.version if version is None else min(version, self.version)
         if version <= self.compacted:
             return

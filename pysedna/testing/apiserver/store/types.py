@@ -19,7 +19,8 @@ EventType = Literal["ADDED", "MODIFIED", "DELETED"]
 class ResourceType:
     """Describes a kind to the store.
 
-    Resource types with the same group and plural are the same resource: the versions of a CRD share their objects.
+    Two resource types with the same group and plural refer to the same stored objects. This is how all versions of a
+    CRD share their objects.
     """
 
     group: str
@@ -30,8 +31,8 @@ class ResourceType:
     subresources: frozenset[str] = frozenset()
     """The names of the subresources.
 
-    If "status" is included, the main endpoint ignores changes to `status`, and the status subresource ignores all other
-    changes.
+    If "status" is included, a write to the object itself ignores changes to `status`. A write to the status subresource
+    changes only `status` and, if `status_metadata` is set, the metadata.
     """
     generation: bool = False
     """Whether the server maintains `metadata.generation`.
@@ -39,20 +40,20 @@ class ResourceType:
     The generation starts at 1, and increases by 1 with each change outside metadata and status.
     """
     generation_metadata: str | None = None
-    """A field of the metadata whose changes also increase the generation (the annotations of Deployments)."""
+    """A metadata field whose changes also increase the generation, such as "annotations" for Deployments."""
     status_metadata: bool = False
     """Whether the status subresource also updates metadata, as for most built-in kinds."""
     status_keeps: tuple[str, ...] = ()
     """The metadata fields that the status subresource does not update, even if `status_metadata` is set."""
     status_at_creation: bool = False
-    """Whether an object may be created with a status, as nodes may. If not, only the status subresource can set it."""
+    """Whether the status of a new object is kept, as for Nodes. If not, only the status subresource can set it."""
     graceful: bool = False
     """Whether the kind has graceful deletion, as pods do.
 
     The first delete only marks the object for deletion, and another delete with a grace period of 0 removes it.
     """
     unconditional_update: bool = True
-    """Whether an update may omit the resourceVersion. The API server requires it for custom resources."""
+    """Whether an update may omit the resourceVersion. This is False for custom resources, as in a real API server."""
     fields: tuple[str, ...] = ()
     """Fields that field selectors support, in addition to metadata.name and metadata.namespace."""
     schema: Callable[[], Schema] | None = field(default=None, compare=False, repr=False)
@@ -77,7 +78,10 @@ class ResourceType:
 
 @dataclass(frozen=True, slots=True)
 class Hooks:
-    """Functions that extend a resource type. Returned objects may share parts with the arguments."""
+    """Functions that the store calls to apply the rules of one resource type.
+
+    The objects that a hook returns may share parts with the hook's arguments.
+    """
 
     prepare: Callable[[Json, Json | None, str | None], Json] | None = None
     """Validates a new or updated object, and returns it with its defaults. Raises `ApiError` to reject the write.
@@ -95,7 +99,7 @@ class Hooks:
 
 
 class Stored:
-    """One version of one object. Each rendering (JSON, or another format) is created only once."""
+    """One version of one object. The object's encodings, such as its JSON, are computed once and then cached."""
 
     __slots__ = ("_renderings", "key", "object", "version")
 
@@ -111,7 +115,7 @@ class Stored:
         return self.rendered("", lambda stored: msgspec.json.encode(stored.object))
 
     def rendered(self, name: str, render: Callable[["Stored"], bytes]) -> bytes:
-        """Return the rendering `name`, created by `render` on the first call."""
+        """Return the cached encoding with this name. If there is none yet, call `render` to compute it."""
         found = self._renderings.get(name)
         if found is None:
             found = self._renderings[name] = render(self)

@@ -1,8 +1,8 @@
-"""`Watch`: returns the events after a version from the store's history when it is polled.
+"""`Watch`: each time it is polled, reads the new events of one resource from the store's history.
 
-A watch buffers no events and remembers only the version that it has reached, so an inactive reader uses no extra
-memory. If that version has been compacted, `poll` raises `ExpiredError`, which corresponds to the API server's ERROR
-event.
+A watch buffers no events and remembers only the resource version that it has reached, so an inactive reader uses no
+extra memory. If the events after that version have been compacted, `poll` raises `ExpiredError`, which corresponds to
+the API server's ERROR event.
 """
 
 from collections.abc import Callable
@@ -54,7 +54,8 @@ class Watch:
         if self._initial or self._end_bookmark:
             return self._poll_initial(limit)
         current, compacted = self._bounds()
-        # Once a watch has begun, it expires only if compaction removed events of its own resource that it has not seen.
+        # On the first poll, the watch expires if its version is older than the last compaction. On later polls, it
+        # expires only if compaction has removed events of the watched resource that the watch has not returned yet.
         if self.version < (self._table.forgotten if self._begun else compacted):
             raise too_old(self.version, compacted)
         self._begun = True

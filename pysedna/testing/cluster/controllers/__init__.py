@@ -46,7 +46,7 @@ def setup_nodes(
     """Add nodes and their scheduler to a cluster, embedded or real.
 
     The Node objects are created when the manager starts. They are deleted when the manager stops, unless they existed
-    before the start. Pods without a node are distributed over the nodes that they fit on.
+    before the start. The scheduler distributes unscheduled pods over the nodes that satisfy the pods' constraints.
 
     :param manager: the manager that runs the nodes and the scheduler.
     :param nodes: the names of the simulated nodes.

@@ -61,7 +61,10 @@ class Namespaces:
         return Result(requeue_after=min(max(_PAUSE, waited / 5), _LONGEST_PAUSE))
 
     def _delete_content(self, namespace: str, context: Context) -> bool:
-        """Delete the pods, or all other objects if no pods are left. Return whether the namespace was already empty."""
+        """Delete the objects in a namespace, and return whether the namespace was already empty.
+
+        As long as the namespace contains pods, only the pods are deleted. A later call deletes the other objects.
+        """
         objects = self._graph.in_namespace(namespace)
         pods = [obj for obj in objects if (obj.api_version, obj.kind) == POD]
         for obj in pods or objects:
@@ -91,7 +94,7 @@ class ServiceAccounts:
         self._accounts = accounts
 
     def reconcile(self, key: ObjectKey, context: Context) -> None:
-        """Create the account in one namespace if it is missing."""
+        """Create the ServiceAccount `default` in one namespace if it is missing."""
         namespace = self._namespaces.get(key)
         if namespace is None:
             return

@@ -52,7 +52,7 @@ def setup_workloads(manager: Manager) -> None:
 
 
 class Workloads:
-    """Reconciles workloads: their pods, their claims and their status."""
+    """Reconciles workloads by managing their pods and PersistentVolumeClaims and writing their status."""
 
     def __init__(self, manager: Manager) -> None:
         informer = manager.informers.informer
@@ -63,7 +63,10 @@ class Workloads:
         self._recorder = manager.recorder("workload-controller")
 
     def reconcile(self, kind: GroupVersionKind, key: ObjectKey, context: Context) -> None:
-        """Send the next requests for one workload. The resulting watch events trigger the next reconcile."""
+        """Send the requests that bring one workload a step closer to its spec.
+
+        The watch events that result from these requests trigger the next reconcile.
+        """
         cached = self._listers[kind].get(key)
         if cached is None or cached.deletion_timestamp is not None:
             return
@@ -81,7 +84,7 @@ class Workloads:
                 return
             except ApiError as error:
                 if error.has_cause("NamespaceTerminating"):
-                    return  # the workload is about to be deleted too
+                    return  # the namespace is being deleted, and the workload will be deleted with it
                 if move.verb == "create":
                     self._recorder.event(cached, "Warning", "FailedCreate", f"Error creating: {error.message}")
                 raise
@@ -95,9 +98,10 @@ class Workloads:
         return 0.0 if cached is None else _DELAY_PER_REPLICA * int((cached.get("status") or {}).get("replicas", 0))
 
     def _related(self, obj: Object) -> Iterator[Object]:
-        """Yield the pods and claims of a workload.
+        """Yield the pods and PersistentVolumeClaims of a workload.
 
-        For a StatefulSet, they are found by name instead of by owner reference, because a StatefulSet adopts orphans.
+        The objects of a StatefulSet are found by name instead of by owner reference, because a StatefulSet also adopts
+        objects that have no owner yet.
         """
         if obj.kind != "StatefulSet":
             yield from self._pods.by_index(_BY_CONTROLLER, obj.uid)
@@ -116,7 +120,10 @@ def _controller_uid(pod: Object) -> list[str]:
 
 
 def _stem(obj: Object) -> list[str]:
-    """Index a pod or claim by its key without the trailing ordinal. Objects without an ordinal are not indexed."""
+    """Return the index key of a pod or PersistentVolumeClaim: "namespace/web" for an object named "web-0".
+
+    An object whose name does not end in an ordinal is not indexed.
+    """
     stem, _, ordinal = obj.name.rpartition("-")
     return [f"{obj.namespace}/{stem}"] if ordinal.isdigit() else []
 

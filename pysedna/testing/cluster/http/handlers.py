@@ -14,7 +14,7 @@ _WATCH_SECONDS = 1800.0
 
 
 class Handlers:
-    """Handles the resource requests for one backend. `bookmark_interval` and `stall` are in seconds."""
+    """Handles the HTTP requests for the objects in `backend`. `bookmark_interval` and `stall` are in seconds."""
 
     def __init__(
         self,

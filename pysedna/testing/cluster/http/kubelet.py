@@ -1,4 +1,4 @@
-"""The part of a kubelet's API to which a real API server forwards `kubectl logs` and `kubectl exec`."""
+"""Serves the kubelet endpoints for logs and exec. A real API server forwards kubectl's requests to these endpoints."""
 
 from __future__ import annotations
 
@@ -63,8 +63,8 @@ async def _handle(access: PodAccess, pods: Resource, request: web.BaseRequest, b
     url = request.rel_url.update_query(container=path["container"], **streams)
 
     def read() -> Json:
-        # Read the pod from the API server. The client may have just seen the container start, and a cache might not
-        # show that yet.
+        # Read the pod from the API server instead of from a cache. The client may have just seen the container start,
+        # while a cache could still show the container as waiting.
         return pods.get(ObjectKey(path["namespace"], path["pod"])).to_dict()
 
     try:

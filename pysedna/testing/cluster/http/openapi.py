@@ -32,7 +32,7 @@ _WITHOUT_FIELDS: dict[str, Json] = {
 def v2(accept: str) -> tuple[bytes, str]:
     """Return an empty OpenAPI v2 document and its content type.
 
-    kubectl requests this document, as protobuf, before it reports an unknown kind.
+    Before kubectl reports that a kind is unknown, it requests this document in protobuf format.
     """
     if "proto-openapi.spec.v2" in accept:
         content = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"

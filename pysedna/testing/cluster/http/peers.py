@@ -1,8 +1,9 @@
-"""Identifies the user at the other end of a connection. A cluster with process nodes has no other access control.
+"""Identifies the Unix user at the other end of a connection, and rejects the requests of other users.
 
-A pod can do anything that the user who runs the cluster can do, so other users of this machine must not reach the API.
-Bearer tokens are not an option, because kubectl does not send them over plain HTTP. Instead, we ask the kernel which
-user owns the client's socket.
+This check is the only access control of an embedded cluster whose nodes run pods as processes. Such a pod can do
+anything that the user who runs the cluster can do, so other users of this machine must not reach the API. Bearer tokens
+are not an option, because kubectl does not send them over plain HTTP. Instead, we ask the kernel which user owns the
+client's socket.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ class PeerCheck:
         self._accepted: WeakSet[object] = WeakSet()
 
     def __call__(self, request: web.BaseRequest) -> None:
-        """Raise ForbiddenError if another user sends the request."""
+        """Raise ForbiddenError unless the request comes from the current user or from root."""
         transport = request.transport
         if transport is None:
             raise ConnectionResetError("the client has disconnected")
@@ -51,7 +52,10 @@ def owner(table: str, local: str, remote: str) -> int | None:
 
 
 def encode_address(address: tuple[str, int]) -> str:
-    """Format an address as in /proc/net/tcp: as four-byte words in host byte order, assumed to be little-endian."""
+    """Format an address in the way that /proc/net/tcp does.
+
+    That file shows an IP address as four-byte words in host byte order. We assume that the host is little-endian.
+    """
     packed = socket.inet_pton(socket.AF_INET6 if ":" in address[0] else socket.AF_INET, address[0])
     words = (packed[start : start + 4] for start in range(0, len(packed), 4))
     return "".join(word[::-1].hex() for word in words).upper() + f":{address[1]:04X}"

@@ -17,7 +17,7 @@ from pysedna.testing.cluster.processes.layout import Layout
 
 @dataclass(frozen=True, slots=True)
 class PodAccess:
-    """Reads the logs of the pods on the given process nodes, and runs commands in their containers."""
+    """Serves logs and exec for the pods on `nodes`, which must be nodes that run their pods as processes."""
 
     layout: Layout
     nodes: Collection[str]
@@ -71,7 +71,10 @@ def _no_log(pod: Json, name: str, status: Json, *, previous: bool) -> BadRequest
 
 
 def answer_without_process(pod: Json, subresource: str, container: str) -> web.Response:
-    """Respond for a pod that is simulated or not scheduled: return an empty log, or reject an `exec` request."""
+    """Handle a `log` or `exec` request for a pod that is simulated or not scheduled.
+
+    Such a pod has no process, so its log is empty and an `exec` request is rejected.
+    """
     select_container(pod, container)
     if subresource == "log":
         return web.Response(text="")

@@ -30,7 +30,10 @@ Write = Callable[[bytes], Coroutine[Any, Any, None]]
 
 
 async def execute(request: web.BaseRequest, launch: Path) -> web.StreamResponse:
-    """Run the requested command in the environment of the container that the file `launch` describes."""
+    """Run the requested command in the environment of a running container.
+
+    :param launch: the JSON file that records how the container was started, including its environment and mounts.
+    """
     command = request.query.getall("command", [])
     if not command:
         raise BadRequestError("you must specify at least 1 command for the container")
@@ -65,8 +68,8 @@ def exit_status(code: int) -> dict[str, Any]:
 async def _run_with_pipes(
     socket: web.WebSocketResponse, shim: list[str], command: list[str], query: Mapping[str, str]
 ) -> int:
-    # Create the output pipes ourselves. We could not close the pipes that asyncio creates, and they would stay open if
-    # a client left output unread.
+    # Create the output pipes ourselves, so that we can close them. If asyncio created the pipes, they would stay open
+    # whenever a client disconnected without reading all of the output.
     pipes = {channel: os.pipe() for channel, name in ((_STDOUT, "stdout"), (_STDERR, "stderr")) if is_set(query, name)}
     stdout, stderr = (pipes[channel][1] if channel in pipes else DEVNULL for channel in (_STDOUT, _STDERR))
     process = await asyncio.create_subprocess_exec(*shim, "-", *command, stdin=PIPE, stdout=stdout, stderr=stderr)
@@ -143,7 +146,8 @@ async def _serve(
         receiving.cancel()
         if process.returncode is None:
             process.terminate()
-        # Wait even if this task is cancelled: a stopping server must not close its event loop before the process exits.
+        # Wait for the process even if this task is cancelled. A stopping server cancels the task, and must not close
+        # its event loop before the process has exited.
         while process.returncode is None:
             with suppress(asyncio.CancelledError):
                 await process.wait()

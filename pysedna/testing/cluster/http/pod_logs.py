@@ -69,7 +69,8 @@ async def stream_log(
             left = None if left is None else left - len(text)
             if not options.follow or left == 0:
                 break
-            # Check for the end before reading, so that the read includes everything that an ended container wrote.
+            # First check whether the container has ended, and only then read the log. If the container has ended, the
+            # read is then certain to include its last lines.
             over = _is_over(has_ended)
             lines = tail.read()
             if over and not lines:
@@ -120,10 +121,16 @@ def _is_over(has_ended: Callable[[], bool]) -> bool:
 
 
 def _time(line: bytes) -> float:
-    """Return the Unix time at which a line was written. The timestamp is cut from nine decimals to Python's six."""
+    """Return the Unix time at which a log line was written.
+
+    The line's timestamp has nine decimal places. It is truncated to the six that `datetime` supports.
+    """
     return datetime.fromisoformat(f"{line[:26].decode()}+00:00").timestamp()
 
 
 def is_set(query: Mapping[str, str], name: str) -> bool:
-    """Read a boolean parameter as apimachinery does. The official Python client sends "True"."""
+    """Return whether a boolean query parameter is true.
+
+    As in apimachinery, the value is case-insensitive. This matters because the official Python client sends "True".
+    """
     return query.get(name, "false").lower() not in ("false", "0")

@@ -166,7 +166,8 @@ class ApiServer:
     def _check_origin(self, request: web.BaseRequest) -> None:
         """Reject requests from web pages.
 
-        Such a request has an Origin header or, in a DNS rebinding attack, a Host header that is not a loopback address.
+        A web page's request has an Origin header. In a DNS rebinding attack, the request can instead be recognized by
+        its Host header, which is not a loopback address.
         """
         host = request.url.host or ""
         # The official Python client uses websocket-client, which sends the server's own URL as the Origin. Allowing

@@ -29,8 +29,8 @@ class Wakeup:
     async def wait(self, until: float) -> None:
         """Wait until the watch is woken, or until the event loop's clock reaches `until`.
 
-        The timer is reused if the next call has the same `until`, because setting a timer costs more than waking a
-        watch.
+        If consecutive calls pass the same `until`, they share one timer. Creating a timer for each call would take more
+        time than waking the watch does.
         """
         if self._alarm is None or self._alarm.when() != until:
             self.cancel_alarm()
@@ -104,7 +104,7 @@ async def stream(
     first = True
     while not wakeup.dropped:
         wakeup.event.clear()
-        ended = wakeup.ended  # read the flag before polling, so that events from before the end are still sent
+        ended = wakeup.ended  # read before polling, so that all events up to the end of the watch are still sent
         try:
             items = watch.poll(_BATCH)
         except ApiError as error:
@@ -143,12 +143,12 @@ class _Writer:
         self._stall = stall
 
     async def send(self, data: bytes) -> bool:
-        """Send a part of the response. Return False if the client has disconnected or was disconnected."""
+        """Send a part of the response. Return False if the client has disconnected, or was dropped for not reading."""
         transport = self._request.transport
         if transport is None:
             return False
-        # A write never blocks while the transport's buffer has room, so it needs no timeout then. Most clients keep up,
-        # so this saves a timer for most events.
+        # A write never blocks while the transport's buffer has room, so such a write needs no timeout. Most clients
+        # read too quickly for the buffer to fill up, so most events are sent without the cost of a timer.
         has_room = transport.get_write_buffer_size() + len(data) < transport.get_write_buffer_limits()[0]
         try:
             async with nullcontext() if has_room else asyncio.timeout(self._stall):

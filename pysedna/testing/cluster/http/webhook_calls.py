@@ -73,11 +73,11 @@ async def _post(url: str, body: bytes, seconds: int, host: str | None, context: 
 
 
 def endpoint(store: Store, reference: Json) -> str:
-    """Return the host and port on this machine to which a Service leads. Raises CallError.
+    """Return the host and port on this machine at which a Service can be reached. Raises CallError.
 
-    If the Service has a ready pod on a process node, the result is the address of that pod. Otherwise, the result is
-    the Service's target port at 127.0.0.1. A named target port is resolved through the container ports of the pods
-    that the Service selects.
+    If the Service has a ready pod that runs as a real process, the result is the address of that pod. Otherwise, the
+    result is the Service's target port at 127.0.0.1. A named target port is resolved through the container ports of the
+    pods that the Service selects.
     """
     name, namespace, port = reference["name"], reference["namespace"], reference["port"]
     service = store.find(built_in("Service").resource, ObjectKey(namespace, name))

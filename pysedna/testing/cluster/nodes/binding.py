@@ -1,4 +1,4 @@
-"""Chooses a simulated node for a pod. Pure functions.
+"""Pure functions that choose a node for a pod.
 
 As in kube-scheduler, a pod is kept off a node if the node is unschedulable, has a taint that the pod does not tolerate,
 or does not match the pod's node selector or required node affinity. Resource requests, scheduling preferences and
@@ -46,7 +46,8 @@ def choose(pod: JsonView, nodes: Sequence[JsonView], turn: int) -> tuple[str | N
 def runs_daemon(spec: JsonView, node: JsonView, *, is_there: bool) -> bool:
     """Return whether a DaemonSet with this pod spec should have a pod on the node.
 
-    DaemonSet pods tolerate cordoned and unready nodes. A new taint does not remove an existing pod.
+    DaemonSet pods tolerate cordoned and unready nodes. If the DaemonSet already has a pod on the node, all of the
+    node's taints are ignored.
 
     :param is_there: whether the DaemonSet already has a pod on the node.
     """
@@ -76,8 +77,9 @@ def _obstacle(spec: JsonView, node: JsonView) -> str | None:
 def _taints(node: JsonView) -> Iterator[JsonView]:
     """Yield the taints that keep pods off the node.
 
-    The not-ready and unreachable taints are derived from the Ready condition instead of being read from the spec. The
-    API server taints each new node as not ready, and the controller that removes this taint may not be running.
+    The not-ready and unreachable taints are derived from the Ready condition, because the taints in the spec can be out
+    of date. The API server taints each new node as not ready, and the controller that would remove this taint might not
+    be running.
     """
     for taint in (node.get("spec") or {}).get("taints") or ():
         if taint.get("effect") in ("NoSchedule", "NoExecute") and taint.get("key") not in _UNREADY.values():

@@ -1,4 +1,7 @@
-"""Pure functions that build container statuses as a kubelet does, and decide on restarts. All node types use them."""
+"""Pure functions that build container statuses as a kubelet does, and decide when a container is restarted.
+
+Both the simulated nodes and the nodes that run pods as processes use these functions.
+"""
 
 from __future__ import annotations
 

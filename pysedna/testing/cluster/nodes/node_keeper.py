@@ -27,8 +27,8 @@ ARCHITECTURE = "kubernetes.io/arch"
 class OwnNode:
     """A node that this process provides.
 
-    `runtime` and `about` describe how the node runs pods. They appear in the node's status as the container runtime and
-    the OS image.
+    `runtime` and `about` describe how the node runs pods. The node's status shows `runtime` as the container runtime,
+    and `about` as the OS image.
     """
 
     name: str
@@ -132,7 +132,10 @@ def node_status(node: OwnNode, conditions: Sequence[Mapping[str, Any]], now: str
 
 
 def register_nodes(manager: Manager, nodes: Sequence[OwnNode], *, heartbeat_seconds: float) -> None:
-    """Add the heartbeat sender, scheduler and stranded-pod controller to a manager. Call this once, with all nodes."""
+    """Add the components that all nodes share to a manager. Call this function once, with all nodes.
+
+    The components are the heartbeat sender, the scheduler, and the controller for pods whose node does not exist.
+    """
     manager.add(NodeKeeper(manager.client, nodes, heartbeat_seconds))
     setup_scheduler(manager, [(node.name, node.labels) for node in nodes])
     setup_stranded_pods(manager, frozenset(node.name for node in nodes))

@@ -12,14 +12,17 @@ from dataclasses import dataclass, replace
 
 PREFIX = "simulate.pysedna.io/"
 KUBELET_VERSIONS = {"simulated": "v1.0.0-simulated", "process": "v1.0.0-process"}
-"""The kubelet versions that our nodes report, by container runtime. They distinguish our nodes from real nodes."""
+"""The kubelet versions that the nodes of a local cluster report, by container runtime.
+
+A node that reports any other version is assumed to have a real kubelet.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class NodeOptions:
     """How the containers of a simulated node behave.
 
-    :param start_seconds: seconds from the creation or restart of a container until it runs.
+    :param start_seconds: seconds that a container takes to start, both at first and after a restart.
     :param run_seconds: seconds that a container runs before it exits. With None, the pod of a Job runs for one second,
         and any other pod runs forever.
     :param exit_code: the code that a container exits with after `run_seconds`.

@@ -45,7 +45,8 @@ def sync_pod(
     """Compute the status that a scheduled pod should have at the time `now`.
 
     :param pod: the pod, as a plain dict.
-    :param timestamps: the `timestamps` of the previous result for this pod.
+    :param timestamps: the exact times of the pod's state changes. Pass the `SyncResult.timestamps` that the previous
+        call returned for this pod.
     """
     metadata, spec = pod["metadata"], pod["spec"]
     owners = [(owner["apiVersion"], owner["kind"]) for owner in metadata.get("ownerReferences") or ()]
@@ -80,7 +81,7 @@ def _grace_deadline(pod: Mapping[str, Any], now: float, options: NodeOptions, ti
 def _containers(
     status: Json, pod: Mapping[str, Any], now: float, options: NodeOptions, timestamps: Timestamps
 ) -> tuple[Json, float | None, dict[str, float]]:
-    """Advance the init containers in order, and advance the regular containers once initialization is complete."""
+    """Update the statuses of the init containers in order. After initialization, update the regular containers too."""
     remembered, wakes = dict(timestamps), list[float]()
 
     def advance(current: Json, container: Mapping[str, Any], restart: str, initial: bool) -> Json:

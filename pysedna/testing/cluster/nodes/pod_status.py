@@ -1,6 +1,6 @@
 """Builds the status of a pod as a kubelet does, deriving the phase and conditions from the container statuses.
 
-The functions are pure. Both simulated nodes and process nodes use them.
+The functions are pure. Both the simulated nodes and the nodes that run pods as processes use them.
 """
 
 from __future__ import annotations
@@ -27,7 +27,8 @@ def is_finished(status: Mapping[str, Any]) -> bool:
 
 def is_removable(metadata: Mapping[str, Any]) -> bool:
     """Return whether the node has to complete the pod's deletion once the pod has stopped."""
-    # With a grace period of 0 the node has nothing left to do; the pod only waits for its finalizers.
+    # A node completes a deletion by deleting the pod again with a grace period of 0. If the grace period is already 0,
+    # the pod is only waiting for its finalizers.
     return metadata.get("deletionTimestamp") is not None and metadata.get("deletionGracePeriodSeconds") != 0
 
 
@@ -66,10 +67,10 @@ def sidecars_of(spec: Mapping[str, Any]) -> set[str]:
 
 
 def advance_in_order(status: Json, spec: Mapping[str, Any], advance: Advance) -> Json:
-    """Advance the init containers one after another, and then all regular containers.
+    """Update the status of each container by calling `advance`, starting with the init containers.
 
-    Each init container must succeed before the next container is advanced. A sidecar, which is an init container with
-    the restart policy `Always`, only has to start.
+    Each init container must succeed before `advance` is called for the next container. A sidecar, which is an init
+    container with the restart policy `Always`, only has to start.
     """
     policy = spec.get("restartPolicy", "Always")
     changed: Json = {**status}
@@ -81,7 +82,7 @@ def advance_in_order(status: Json, spec: Mapping[str, Any], advance: Advance) ->
 
     for index, container in enumerate(spec.get("initContainers") or ()):
         sidecar = container.get("restartPolicy") == "Always"
-        # Even with the pod's policy Always, an init container runs only until it succeeds.
+        # An ordinary init container is not restarted after it has succeeded, even if the pod's restartPolicy is Always.
         restart = "Always" if sidecar else "Never" if policy == "Never" else "OnFailure"
         if not _is_initialized(advance_at(INIT, index, container, restart), sidecar=sidecar):
             return changed
@@ -91,7 +92,10 @@ def advance_in_order(status: Json, spec: Mapping[str, Any], advance: Advance) ->
 
 
 def advance_stopping(status: Json, spec: Mapping[str, Any], advance: Advance) -> Json:
-    """Advance all containers of a pod that is stopping. No container waits for another, and none is restarted."""
+    """Update the status of each container of a stopping pod by calling `advance`.
+
+    No container waits for another container, and no container is restarted.
+    """
     changed: Json = {**status}
     for field, containers in ((INIT, spec.get("initContainers") or ()), ("containerStatuses", spec["containers"])):
         pairs = zip(status.get(field) or (), containers, strict=True)

@@ -1,4 +1,4 @@
-"""The scheduler of the embedded cluster: binds pods to the nodes that `binding` chooses."""
+"""The scheduler of the embedded cluster. It binds each pod to the node that the `binding` module chooses."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def placement_changed(event: Event) -> bool:
 
 
 class Scheduler:
-    """Binds pods to our nodes through the `binding` subresource, as a scheduler does."""
+    """Binds pods to the nodes that this process provides, by using the pods' `binding` subresource."""
 
     def __init__(
         self, pods: Lister, nodes: Lister, own: Sequence[tuple[str, Mapping[str, str]]], recorder: EventRecorder
@@ -50,7 +50,7 @@ class Scheduler:
         return [pod.key for pod in self._pods.list() if is_ours(pod)]
 
     def reconcile(self, key: ObjectKey, context: Context) -> Result | None:
-        """Bind one pod, or set its PodScheduled condition to False if it fits no node."""
+        """Bind one pod to a node. If no node is suitable, set the pod's PodScheduled condition to False."""
         cached = self._pods.get(key)
         if cached is None:
             return None

@@ -46,7 +46,7 @@ class PodRunner:
         self._now = now
         self._addresses = itertools.count(2)
         self._lock = threading.Lock()
-        # The uid, IP address and exact times of each pod, until it is deleted.
+        # For each existing pod: its UID, its IP address, and the exact times of its containers' state changes.
         self._known: dict[ObjectKey, tuple[str, str, Mapping[str, float]]] = {}
 
     def concerns(self, event: Event) -> bool:
@@ -65,7 +65,8 @@ class PodRunner:
         found = sync_pod(pod.to_dict(), now, self._options, timestamps=timestamps, pod_ip=address, host_ip=HOST_IP)
         try:
             write_pod_status(context, pod, found.status)
-            # Store the timestamps only after the write has succeeded, so that they always match the stored status.
+            # Remember the new timestamps only after the status write has succeeded, so that they always match the
+            # status on the server.
             with self._lock:
                 self._known[key] = (pod.uid, address, found.timestamps)
             if found.remove:

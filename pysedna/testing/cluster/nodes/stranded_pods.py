@@ -1,8 +1,8 @@
 """Handles pods that are bound to a node that does not exist.
 
 The controller records a warning Event for such a pod. If the pod is being deleted, the controller completes the
-deletion. On a real cluster, the pod garbage collector deletes such pods after 40 seconds. Here they are kept, because
-tests use them when they want to write the status of a pod themselves.
+deletion. On a real cluster, the pod garbage collector deletes such pods after 40 seconds. Here they are kept, so that a
+test can bind a pod to a nonexistent node and then write the pod's status itself.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ NODE_INDEX = "stranded-pods-node"
 
 
 def setup_stranded_pods(manager: Manager, simulated: frozenset[str]) -> None:
-    """Add the controller for stranded pods to a manager.
+    """Add the controller for stranded pods (pods whose node does not exist) to a manager.
 
     The controller does nothing on a cluster with real nodes, because such a cluster has its own pod garbage collector.
 

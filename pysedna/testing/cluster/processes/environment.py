@@ -10,13 +10,17 @@ from informers.objects import JsonView
 from pysedna.testing.cluster.errors import CreateContainerError
 
 Read = Callable[[str, str], Mapping[str, bytes] | None]
-"""A function that takes a kind (ConfigMap or Secret) and a name, and returns the object's data or None if missing."""
+"""A function that takes a kind (ConfigMap or Secret) and a name, and returns the data of that object.
+
+The function returns None if the object does not exist.
+"""
 
 
 def variables(pod: JsonView, container: JsonView, base: Mapping[str, str], read: Read) -> dict[str, str]:
     """Return the environment of a container: `base`, overridden by `envFrom` and then by `env`.
 
-    :raises CreateContainerError: if a required source is missing or a source is not supported.
+    :raises CreateContainerError: if a variable refers to a required ConfigMap, Secret or key that does not exist, or
+        uses an unsupported kind of `valueFrom`.
     """
     found = dict(base)
     for source in container.get("envFrom") or ():
@@ -44,7 +48,10 @@ def command(container: JsonView, images: Mapping[str, Sequence[str]], known: Map
 
 
 def expand(text: str, known: Mapping[str, str]) -> str:
-    """Replace each `$(NAME)` with the value of that variable in `known`, if any, and each `$$` with a literal `$`."""
+    """Replace each `$(NAME)` with the value of that variable in `known`, and each `$$` with a literal `$`.
+
+    A reference to a variable that is not in `known` is left unchanged.
+    """
     return re.sub(
         r"\$\$|\$\(([^()]+)\)", lambda match: "$" if match[0] == "$$" else known.get(match[1], match[0]), text
     )

@@ -13,7 +13,7 @@ from pysedna.testing.cluster.processes.volumes import Mount, Volume
 def prepare(volume: Volume) -> None:
     """Create the files and directories of a volume.
 
-    :raises CreateContainerError: if a hostPath does not exist and may not be created.
+    :raises CreateContainerError: if a hostPath does not exist, and its `type` does not allow creating it.
     """
     if volume.host_path is not None:
         _prepare_host_path(volume.path, *volume.host_path)
@@ -22,7 +22,7 @@ def prepare(volume: Volume) -> None:
     if volume.files is None:
         return
     expected = {volume.path / name for name in volume.files}
-    for path in [*volume.path.rglob("*")]:  # keys may have been removed since a container was last started
+    for path in [*volume.path.rglob("*")]:  # delete the files of keys that were removed from the ConfigMap or Secret
         if path not in expected and path.is_file() and not path.is_symlink():
             path.unlink()
     for name, (content, mode) in volume.files.items():
@@ -32,7 +32,7 @@ def prepare(volume: Volume) -> None:
 def prepare_source(mount: Mount) -> None:
     """Create the directory for a mount's subPath if the path does not exist in the volume.
 
-    :raises CreateContainerError: if the path is missing from a volume whose files the node writes, such as a ConfigMap.
+    :raises CreateContainerError: if the subPath does not exist in a volume with fixed content, such as a ConfigMap.
     """
     if mount.source.exists():
         return
@@ -59,7 +59,7 @@ def replace(path: Path, content: bytes, mode: int = 0o600) -> None:
 
 
 def remove_logs(directory: Path, *, keep: Collection[int]) -> None:
-    """Remove the logs of old runs of a container."""
+    """Remove the log files of a container, except for the files whose restart count is in `keep`."""
     for path in directory.iterdir():
         if int(path.name.partition(".")[0]) not in keep:
             path.unlink()

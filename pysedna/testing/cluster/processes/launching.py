@@ -1,4 +1,8 @@
-"""Prepares a container's files and its *launch*, which is the dict that tells the shim how to start the container."""
+"""Prepares a container's files and its *launch*.
+
+The launch is a dict with the command, environment and mounts of the container. It is passed to the shim, which is the
+helper process that runs the container.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +52,10 @@ class Launcher:
         self._private_mounts = private_mounts
 
     def prepare(self, pod: JsonView, container: JsonView, restarts: int) -> dict[str, Any]:
-        """Write the files of a container and return its launch. Raises CreateContainerError."""
+        """Write the files of a container, and return its launch (the dict that describes how to start it).
+
+        :raises CreateContainerError: if the container cannot be created as specified.
+        """
         check_supported(pod, container, uid=os.getuid())
         name, namespace, read = container["name"], pod["metadata"]["namespace"], self._reader(pod)
         paths = self._layout.pod(pod["metadata"]["uid"])
@@ -111,12 +118,16 @@ def _base_environment(pod: JsonView, home: Path) -> dict[str, str]:
 
 
 def _with_rewritten_paths(launch: dict[str, Any], used: Sequence[Mount], hosts: Mapping[str, str]) -> dict[str, Any]:
-    """Create symlinks to the volumes below the container's root, and return a launch that uses the symlinks' paths."""
+    """Make a container's volumes available without mounting them.
+
+    Create a symlink to each volume below the container's root directory. Return a copy of the start parameters `launch`
+    in which the mount paths are replaced by the paths of these symlinks.
+    """
     root = launch["root"]
     for mount in sorted(used, key=lambda mount: mount.target):
         link = Path(root + mount.target)
         files.make_directory(link.parent)
-        if link.is_symlink():  # an earlier pod may have left this link, if it lies inside a hostPath mount
+        if link.is_symlink():  # a link inside a hostPath volume can be left over from an earlier pod
             link.unlink()
         link.symlink_to(mount.source)
     paths = replacements([mount.target for mount in used], root, os.path.exists)
@@ -136,14 +147,17 @@ def _with_rewritten_paths(launch: dict[str, Any], used: Sequence[Mount], hosts: 
 
 
 def _termination_message_file(container: JsonView, used: Sequence[Mount]) -> str | None:
-    """Return the file on this machine for `terminationMessagePath`, or None if the path is in no writable volume."""
+    """Return the file on this machine that corresponds to the container's `terminationMessagePath`.
+
+    Return None if that path is not inside a writable volume.
+    """
     path = Path(os.path.normpath(container.get("terminationMessagePath") or "/"))
     around = [mount for mount in used if path.parent.is_relative_to(mount.target) and not mount.read_only]
     if not around:
         return None
     mount = max(around, key=lambda mount: mount.target)
     file = mount.source / path.relative_to(mount.target)
-    if file.is_file():  # remove the message of the previous run
+    if file.is_file():  # remove the message that the container wrote before its restart
         file.unlink()
     return str(file)
 
@@ -154,7 +168,7 @@ def _memory_limit(container: JsonView) -> int | None:
 
 
 def check_supported(pod: JsonView, container: JsonView, *, uid: int) -> None:
-    """Raise CreateContainerError if the container needs a feature that a plain process of the user `uid` lacks."""
+    """Raise CreateContainerError if the container needs a feature that is not available to a process of user `uid`."""
     context = {**(pod["spec"].get("securityContext") or {}), **(container.get("securityContext") or {})}
     user = context.get("runAsUser")
     if user not in (None, uid):

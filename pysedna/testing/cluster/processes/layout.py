@@ -1,4 +1,7 @@
-"""The paths of the files of process nodes. All files are below one directory that only its owner can read."""
+"""The file paths of the nodes that run pods as processes.
+
+All files are below one directory that only its owner can read.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,7 @@ class PodLayout:
     def root(self, container: str) -> Path:
         """Return the directory in which a container's private file system is assembled.
 
-        Without private mounts, this directory holds the symlinks to the container's volumes instead.
+        If the node does not use mount namespaces, this directory holds symlinks to the container's volumes instead.
         """
         return self.directory / "root" / container
 

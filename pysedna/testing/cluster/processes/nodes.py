@@ -33,7 +33,10 @@ _MOUNT_SECONDS = 30.0
 
 
 class ProcessNodes:
-    """A set of nodes that run pods as processes. The constructor raises DirectoryError if the directory is unusable."""
+    """A set of nodes that run pods as processes.
+
+    The constructor raises DirectoryError if the directory for the nodes' files cannot be used.
+    """
 
     def __init__(self, names: Sequence[str], options: ProcessOptions) -> None:
         directory = private_directory(options.directory)
@@ -47,7 +50,7 @@ class ProcessNodes:
 
     @property
     def own_nodes(self) -> list[OwnNode]:
-        """The descriptions of the nodes."""
+        """The description of each node, from which its Node object is created."""
         way = "private mounts" if self._private_mounts else "rewritten paths"
         machine, own = os.uname().machine, {"process.pysedna.io/node": "true"}
         return [
@@ -82,7 +85,7 @@ class ProcessNodes:
 
 
 def check_allowed(host: str, options: ProcessOptions) -> None:
-    """Raise ValueError if a cluster that listens on `host` may not run pods as processes."""
+    """Raise ValueError if running pods as processes is unsupported or unsafe for a cluster that listens on `host`."""
     if sys.platform != "linux":
         raise ValueError(f"processes: running pods as processes needs Linux, but this system is {sys.platform}")
     if not is_loopback(host):
@@ -92,7 +95,10 @@ def check_allowed(host: str, options: ProcessOptions) -> None:
 
 
 def private_directory(path: str | Path | None) -> Path:
-    """Create a directory that only its owner can use. If `path` is None, it is temporary. Raises DirectoryError."""
+    """Create a directory that only its owner can use. If `path` is None, create a temporary directory.
+
+    :raises DirectoryError: if the directory cannot be created, belongs to another user, or is open to other users.
+    """
     if path is None:
         return Path(tempfile.mkdtemp(prefix="pysedna-nodes-"))
     try:
@@ -110,9 +116,9 @@ def private_directory(path: str | Path | None) -> Path:
 
 
 def can_mount(directory: Path) -> bool:
-    """Return whether this user can create private mounts, by starting a test container.
+    """Return whether this user can mount volumes in a private mount namespace. A test container is started to find out.
 
-    Root can create private mounts. Other users can only do so if the kernel allows user namespaces.
+    Root can create mount namespaces. Other users can only do so if the kernel allows user namespaces.
     """
     root = directory / "probe"
     make_directory(root)

@@ -1,4 +1,4 @@
-"""`ProcessOptions`: how the pods of process nodes run."""
+"""`ProcessOptions`, the options for nodes that run pods as processes."""
 
 from __future__ import annotations
 

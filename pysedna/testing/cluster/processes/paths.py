@@ -1,4 +1,8 @@
-"""Pure functions that rewrite mount paths and Service names in strings, for containers without private mounts."""
+"""Pure functions that rewrite mount paths and Service names in a container's command and environment.
+
+The rewriting is needed for a container without a private mount namespace. Such a container has no volume mounts and no
+/etc/hosts file of its own.
+"""
 
 from __future__ import annotations
 
@@ -9,8 +13,8 @@ from collections.abc import Callable, Iterable, Mapping
 def replacements(mount_paths: Iterable[str], root: str, exists: Callable[[str], bool]) -> dict[str, str]:
     """Return a mapping from the path prefixes that need rewriting to their locations below `root`.
 
-    If a parent directory of a mount path does not exist on this machine, the parent is rewritten too. For example, with
-    a mount at /data/train, a command may also refer to /data.
+    If a parent directory of a mount path does not exist on this machine, the parent is rewritten too. For example, if a
+    volume is mounted at /data/train and this machine has no /data, then /data and all paths below it are rewritten.
     """
     found = {}
     for path in mount_paths:

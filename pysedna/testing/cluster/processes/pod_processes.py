@@ -1,4 +1,4 @@
-"""Tracks the processes of one pod and the latest run of each of its containers. The class is thread-safe."""
+"""Tracks the processes of one pod, and the latest run (execution) of each container. The class is thread-safe."""
 
 from __future__ import annotations
 
@@ -16,8 +16,9 @@ from pysedna.testing.cluster.processes.runs import ContainerRun
 class PodProcesses:
     """Starts and stops the containers of a pod.
 
-    :param runs: the latest run of each container, if this node already ran the pod before the node was restarted.
-    :param changed: called when a container has started or ended, or when a probe changes its state.
+    :param runs: the latest run (execution) of each container. The mapping is empty unless this node already ran the pod
+        before the node was restarted.
+    :param changed: called when a container has started or ended, or when a probe has changed the container's state.
     """
 
     def __init__(
@@ -34,7 +35,7 @@ class PodProcesses:
 
     @property
     def runs(self) -> dict[str, ContainerRun]:
-        """The latest run of each container."""
+        """The state of the latest execution of each container, by container name."""
         with self._lock:
             return dict(self._runs)
 
@@ -50,12 +51,15 @@ class PodProcesses:
                 self._runs[container] = run
 
     def record(self, container: str, run: ContainerRun) -> None:
-        """Record a run that could not be started."""
+        """Record a failed attempt to start a container."""
         with self._lock:
             self._runs[container] = run
 
     def update(self, container: str, restarts: int, **changes: Any) -> None:
-        """Apply changes to the run with the given restart count. Do nothing if a later run has already begun."""
+        """Update the fields of a container's current `ContainerRun`.
+
+        Do nothing if the container's restart count is no longer `restarts`, because the changes are then outdated.
+        """
         with self._lock:
             run = self._runs[container]
             if run.restarts != restarts or replace(run, **changes) == run:

@@ -1,4 +1,4 @@
-"""Pure functions that compute a pod's status and decide which containers a process node starts or stops next."""
+"""Pure functions that compute the status of a pod that runs as processes, and decide what to start or stop next."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ from pysedna.testing.cluster.processes.runs import ContainerRun, advance
 class PodStep:
     """The result of `sync_pod`: the pod's new status, and the actions that the node must take.
 
-    :param start: the runs to start, by container name.
+    :param start: the containers to start, as a mapping from the container's name to its new `ContainerRun`.
     :param stop: the names of the containers to stop.
-    :param remove: whether to delete the pod, which has stopped.
+    :param remove: whether to delete the pod object, because the pod is terminating and has stopped.
     :param wake: the Unix time at which to call `sync_pod` again.
     """
 
@@ -52,11 +52,12 @@ def sync_pod(
     """Compute the status of a scheduled pod, and decide which of its containers to start or stop.
 
     :param pod: the pod, as a plain dict.
-    :param runs: the latest run of each container. Containers that have never been started have no entry.
+    :param runs: the state of the latest execution of each container. Containers that have never been started have no
+        entry.
     """
     metadata, spec = pod["metadata"], pod["spec"]
     alive = {name for name, run in runs.items() if run.alive}
-    stop = alive - sidecars_of(spec) or alive  # sidecars end after all other containers
+    stop = alive - sidecars_of(spec) or alive  # stop the sidecars only after all other containers have ended
     if is_finished(pod.get("status") or {}):
         return PodStep(dict(pod["status"]), stop=stop, remove=is_removable(metadata))
     deleting = metadata.get("deletionTimestamp") is not None
@@ -75,7 +76,8 @@ def sync_pod(
             wakes.append(step.wake)
         return step.status
 
-    # Discard the stored IP addresses. If this node used to be a simulated node, they are not the pod's real addresses.
+    # Discard the IP addresses in the pod's status. If this node was a simulated node before the cluster was restarted,
+    # those addresses are made up.
     known = {name: value for name, value in (pod.get("status") or {}).items() if name not in ("hostIP", "podIP")}
     before = initial_status({**pod, "status": known}, now, pod_ip=pod_ip, host_ip=host_ip)
     if outdated or not (deleting or _is_done(spec, runs)):

@@ -1,4 +1,4 @@
-"""Probes the containers of process nodes."""
+"""Runs the startup, readiness and liveness probes of containers that run as processes."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from pysedna.testing.cluster.processes.runs import ContainerRun
 
 @dataclass(frozen=True, slots=True)
 class ProbeTarget:
-    """A run of a container, and the kind of probe that it is due for."""
+    """One probe of a running container. `kind` is the name of the probe's field, such as "readinessProbe"."""
 
     pod: Object
     processes: PodProcesses

@@ -22,9 +22,9 @@ _MESSAGE_LIMIT = 4096  # bytes, as in a kubelet
 
 
 class Process:
-    """One run of a container.
+    """One execution of a container. The container runs under a helper process, the shim.
 
-    :param launch: describes how to start the container; see the `launching` module.
+    :param launch: the container's command, environment and mounts; see the `launching` module.
     :param file: the file to which `launch` is written, for use by `kubectl exec` and probes.
     :param report: called with the changed fields of the `ContainerRun` when the container starts and when it ends. The
         calls come from a background thread.
@@ -51,7 +51,7 @@ class Process:
     def stop(self, grace: float) -> None:
         """Send SIGTERM now and SIGKILL after `grace` seconds, without waiting.
 
-        A further call has no effect unless its grace period is shorter.
+        Calling this method again has no effect unless the new grace period is shorter.
         """
         with self._lock:
             if grace >= self._grace:
@@ -75,12 +75,13 @@ class Process:
         return cast(IO[str], self._shim.stdin)
 
     def _send(self, line: str) -> None:
-        with suppress(BrokenPipeError, ValueError), self._lock:  # the shim has ended
+        with suppress(BrokenPipeError, ValueError), self._lock:  # the helper process may have exited already
             self._input.write(f"{line}\n")
             self._input.flush()
 
     def _listen(self) -> None:
-        end: dict[str, Any] = {"exit_code": _KILLED}  # the result if the shim is killed before it reports an exit code
+        # Use this exit code if the helper process (the shim) is killed before it reports the container's exit code.
+        end: dict[str, Any] = {"exit_code": _KILLED}
         with self._shim:
             for line in cast(IO[str], self._shim.stdout):
                 message = json.loads(line)

@@ -16,7 +16,9 @@ from informers.kinds import POD, SERVICE
 from pysedna.controller import Context, EventRecorder, Manager, Watch
 from pysedna.testing.cluster.processes.services import Address, host_names, hosts_file, targets, variables
 
-_MAX_CONNECTIONS = 256  # the limit for each Service port. As with kube-proxy, timeouts are left to the pod.
+# The maximum number of open connections for each Service port. As with kube-proxy, connections have no timeout here,
+# so it is up to the pod to close idle connections.
+_MAX_CONNECTIONS = 256
 
 
 class Services:
@@ -58,7 +60,10 @@ class Services:
 
 
 class Relay:
-    """Listens on the addresses of Services. Without a ready pod, a Service refuses connections."""
+    """Forwards connections from the addresses of Services to their pods.
+
+    If a Service has no ready pod, connections to the Service are refused.
+    """
 
     def __init__(self, services: Lister, pods: Lister, service_info: Services, recorder: EventRecorder) -> None:
         self._services = services
@@ -102,8 +107,9 @@ class Relay:
             if slots.locked():
                 writer.transport.abort()
                 return
-            # The event loop holds tasks only weakly. After the client has stopped sending, nothing else refers to this
-            # task, and the garbage collector would end the connection before the pod has answered.
+            # Keep a strong reference to this task, because the event loop only holds weak references. Once the client
+            # has stopped sending, nothing else refers to the task. Python's garbage collector could then destroy the
+            # task, and so close the connection before the pod has answered.
             if task := asyncio.current_task():
                 self._connections.add(task)
                 task.add_done_callback(self._connections.discard)
@@ -123,7 +129,7 @@ class Relay:
 
 
 def setup_relay(manager: Manager) -> Services:
-    """Add the relay to a manager."""
+    """Add the controller that forwards Service connections to a manager. Return the Service information for pods."""
     services = manager.informers.informer(SERVICE).lister
     pods = manager.informers.informer(POD).lister
     service_info = Services(services)
@@ -157,9 +163,9 @@ async def _copy(source: asyncio.StreamReader, target: asyncio.StreamWriter) -> N
 async def _stop_listening(listener: asyncio.Server) -> None:
     """Close the sockets that `listener` listens on. Accepted connections stay open.
 
-    Calling only `Server.close` would leak a connection that was accepted just before. asyncio creates the connection's
-    transport in the next iteration of the event loop. This fails if the server is closed by then, and nothing closes
-    the socket.
+    Calling only `Server.close` would leak a connection that was accepted just before the call. asyncio creates the
+    transport for such a connection in the next iteration of the event loop. If the server is closed by then, creating
+    the transport fails, and nothing closes the connection's socket.
     """
     for socket in listener.sockets:
         asyncio.get_running_loop().remove_reader(socket.fileno())

@@ -1,4 +1,4 @@
-"""Runs the pods of process nodes by carrying out the decisions of `pods.sync_pod` and writing the pod statuses."""
+"""Runs pods as processes, by carrying out the decisions of `pods.sync_pod` and writing the pod statuses."""
 
 from __future__ import annotations
 
@@ -27,7 +27,9 @@ _STOP_SECONDS = 2.0  # the grace period of all pods when the cluster stops
 
 
 class ProcessRunner:
-    """Reconciles the pods of process nodes. As a runnable, it also ends their processes when the manager stops.
+    """Reconciles the pods that run as processes.
+
+    The runner is also added to the manager as a runnable, so that it can end all processes when the manager stops.
 
     `nodes` maps each node's name to its address. The attribute `on_change` is called with the key of a pod when one of
     the pod's containers starts or ends.
@@ -133,7 +135,7 @@ class ProcessRunner:
     def _adopt(self, pod: Object) -> PodProcesses | None:
         """Return the processes of a pod, and start tracking the pod if it is new.
 
-        For a new pod, return None if the node is stopping.
+        If the node is stopping, a new pod is not tracked, and the result is None.
         """
         known = self.processes_of(pod.key)
         if known is not None and known.uid != pod.uid:  # the pod was deleted by force, and created again
@@ -184,4 +186,4 @@ def _grace_of(pod: Object) -> float:
 
 
 def _ignore(key: ObjectKey) -> None:
-    """Do nothing. This is the default for `on_change` until the controllers to notify have been created."""
+    """Do nothing. This function is the placeholder for `ProcessRunner.on_change` until the real callback is set."""

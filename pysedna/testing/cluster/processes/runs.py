@@ -1,7 +1,8 @@
 """Pure functions that derive a container's status from its latest run, and decide when to restart the container.
 
-A `ContainerRun` holds what the node knows about the latest run of a container. The node replaces this object when the
-process starts or exits. `advance` derives the container's status from it, and says when to start the next run.
+A *run* is one execution of a container, and each restart begins a new run. A `ContainerRun` holds what the node knows
+about the latest run. The node replaces this object when the process starts or exits. `advance` derives the container's
+status from the `ContainerRun`, and says when to start the next run.
 """
 
 from __future__ import annotations
@@ -22,15 +23,15 @@ _RETRY_SECONDS = 2.0
 
 @dataclass(frozen=True, slots=True)
 class ContainerRun:
-    """One run of a container.
+    """One execution of a container. Each restart of the container begins a new run.
 
     :param restarts: the number of earlier runs.
     :param crashes: the number of earlier runs that ended in quick succession.
     :param started: the Unix time at which the process started, or None if it has not started.
     :param ended: the Unix time at which the run ended, or None if it has not ended.
     :param reason: the reason why the run ended, if it was not an ordinary exit. `message` gives the details.
-    :param has_started: the result of the startup probe.
-    :param ready: the result of the readiness probe.
+    :param has_started: whether the startup probe has succeeded. This is true if the container has no such probe.
+    :param ready: whether the readiness probe passes. This is true if the container has no such probe.
     """
 
     restarts: int = 0
@@ -43,7 +44,7 @@ class ContainerRun:
     message: str = ""
     has_started: bool = True
     ready: bool = True
-    image: str | None = None  # None until this node has started the run
+    image: str | None = None  # the image that the container was started with, or None if this node has not started it
 
     @property
     def alive(self) -> bool:
@@ -51,7 +52,7 @@ class ContainerRun:
 
     @property
     def exited(self) -> bool:
-        """Whether the run has ended. This is false if the container could not be created at all."""
+        """Whether the container has exited. This is false if the container could not be created at all."""
         return self.ended is not None and self.reason != REJECTED
 
     @property
@@ -61,7 +62,11 @@ class ContainerRun:
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """The result of `advance`: the container's status, the run to start now, and when to call `advance` again."""
+    """The result of `advance`.
+
+    `status` is the container's status. If `start` is set, the node must start the container now. `wake` is the time at
+    which to call `advance` again.
+    """
 
     status: Json
     start: ContainerRun | None = None
@@ -71,7 +76,7 @@ class Step:
 def advance(
     status: Json, run: ContainerRun | None, restart: str, now: float, *, uid: str, backoff: tuple[float, float]
 ) -> Step:
-    """Derive the status of a container from its latest run.
+    """Derive the status of a container from its latest execution `run`, and decide whether to start the container.
 
     :param restart: the container's restart policy.
     :param backoff: the minimum and maximum delay before a restart, in seconds. The first restart has no delay.
@@ -85,7 +90,7 @@ def advance(
         return Step(state, start=again) if due <= now else Step(state, wake=due)
     if run.ended is None or not restarts(restart, run.exit_code):
         return Step(state)
-    # As in a kubelet, a long run resets the number of crashes.
+    # As in a kubelet, the crash count is reset if the container ran for at least twice the maximum back-off.
     long = run.started is not None and run.ended - run.started >= 2 * backoff[1]
     crashes = 1 if long else run.crashes + 1
     delay = restart_delay(crashes, base=backoff[0], longest=backoff[1])
@@ -98,14 +103,17 @@ def advance(
 
 
 def run_from_status(status: Mapping[str, Any], now: float) -> ContainerRun | None:
-    """Reconstruct a container's latest run from its status after a node restart. Return None if it never ran."""
+    """Reconstruct a container's latest execution from the container's status, after the node has restarted.
+
+    Return None if the container has never run.
+    """
     restarts, last, state = status["restartCount"], status.get("lastState") or {}, status["state"]
     if "running" in state:
         started = unix_time(state["running"].get("startedAt"), now)
         message = "The node was restarted, and the container with it"
         return ContainerRun(restarts, 0, last, started, now, LOST, "ContainerStatusUnknown", message)
     ended = state.get("terminated")
-    if ended is None and "terminated" in last:  # it was waiting for its restart
+    if ended is None and "terminated" in last:  # the container had exited and was waiting to be restarted
         ended, last = last["terminated"], {}
     if ended is None:
         return None
@@ -114,12 +122,15 @@ def run_from_status(status: Mapping[str, Any], now: float) -> ContainerRun | Non
 
 
 def with_probes(run: ContainerRun, container: Mapping[str, Any]) -> ContainerRun:
-    """Return the run marked as not started if it has a startup probe, and as not ready if it has a readiness probe."""
+    """Return a copy of `run` for a container whose probes have not succeeded yet.
+
+    If the container has a startup probe, `has_started` is False. If it has a readiness probe, `ready` is False.
+    """
     return replace(run, has_started="startupProbe" not in container, ready="readinessProbe" not in container)
 
 
 def _state(run: ContainerRun, status: Json, uid: str) -> Json:
-    """Return the container status that describes a run."""
+    """Return a copy of the container status `status`, updated with the state in `run`."""
     running = run.started is not None and run.ended is None
     result = {
         **status,

@@ -19,8 +19,8 @@ _HOST_PATH_TYPES = ("", "DirectoryOrCreate", "Directory", "FileOrCreate", "File"
 class Volume:
     """The directory or file on this machine that backs a volume.
 
-    :param files: the content and mode of each file, if the node writes the volume's files. Such a volume is read-only
-        for the container.
+    :param files: the content and mode of each file, for a volume with fixed content such as a ConfigMap or Secret. Such
+        a volume is read-only for the container.
     :param host_path: the `path` and `type` from the pod spec, if the volume is a hostPath volume.
     """
 

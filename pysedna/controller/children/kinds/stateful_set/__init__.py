@@ -7,9 +7,9 @@
    fields that other clients have set (see `succession`), and adopts the pods that are compatible with its spec. During
    the replacement, the pods are *held*: they have a label and an owner reference that tie them to our owner (see
    `pods`).
-3. A new StatefulSet may find ownerless pods to adopt, for example after a restore. We create it with enough replicas
-   for all of these pods. Otherwise its controller would delete the surplus pods, and with ``whenScaled: Delete`` their
-   claims too.
+3. A new StatefulSet may find ownerless pods to adopt, for example after a restore. We create the StatefulSet with
+   enough replicas for all of these pods. Otherwise its controller would delete the surplus pods, and with
+   ``whenScaled: Delete`` their claims too.
 
 This module sends the requests that the other modules of the package plan. All state is in the cluster, and each step
 can be repeated after a crash.
@@ -57,7 +57,7 @@ STATEFUL_SET = GroupVersionKind("apps/v1", "StatefulSet")
 # Pods and claims are not watched, and some changes to them do not show in the status of their StatefulSet. So while we
 # wait for them, we poll at growing intervals.
 _FIRST_POLL, _LONGEST_POLL = 1.0, 30.0  # seconds
-_POD_OF_ANY_SET = "statefulset.kubernetes.io/pod-name"  # a label that the controller gives to each pod
+_POD_OF_ANY_SET = "statefulset.kubernetes.io/pod-name"  # a label that the StatefulSet controller gives to each pod
 
 
 class StatefulSetRules(KindRules):
@@ -69,7 +69,8 @@ class StatefulSetRules(KindRules):
     def __init__(self, client: ChildClient) -> None:
         super().__init__(client)
         self._memory, self._dry_run = client.memory, client.owner.attempt.dry_run
-        self._previewed: dict[ChildId, Json] = {}  # in a dry run, the successor of each StatefulSet to be replaced
+        # In a dry run, the new StatefulSet that would replace each old one.
+        self._previewed: dict[ChildId, Json] = {}
 
     @staticmethod
     def annotates_owner(owns: Owns) -> bool:
@@ -98,11 +99,18 @@ class StatefulSetRules(KindRules):
         return child
 
     def keep_stored_values(self, child: Desired, stored: Object) -> Desired:
-        """Keep the sizes of the stored claim templates. `follow_up` enlarges the claims instead."""
+        """Return `child` with the sizes of the stored claim templates, which are immutable.
+
+        If the manifest asks for a larger size, `follow_up` enlarges the PersistentVolumeClaims themselves.
+        """
         return claims.with_stored_sizes(child, stored)
 
     def next_write(self, child: Desired, stored: Object | None) -> Write | None:
-        """Return the next write. A StatefulSet that has inherited fields first needs the write `succession.disown`."""
+        """Return the next write.
+
+        We may have created the StatefulSet with fields that its manifest lacks, for example fields inherited in a
+        replacement. In that case, the next write gives up our ownership of those fields, see `succession.disown`.
+        """
         write = super().next_write(child, stored)
         if write is None or stored is None or write.takes or child.read or is_paused(stored):
             return write
@@ -119,9 +127,11 @@ class StatefulSetRules(KindRules):
         return pods.replacement(stored, manifest)
 
     def before_deletion(self, child: Desired, stored: Object) -> None:
-        """Prepare to replace `stored`: detach its claims, save its successor, and hold its pods.
+        """Prepare for the deletion of `stored`, which is being replaced.
 
-        If it is not yet safe to replace `stored`, the replacement is postponed.
+        Remove the owner references that would get its PersistentVolumeClaims deleted, save the new StatefulSet in a
+        ControllerRevision, and tie the pods to our owner (see `pods.hold`). If it is not yet safe to replace `stored`,
+        the replacement is postponed.
         """
         self._memory.followed_up.pop(child.id, None)
         old = stored.to_dict()
@@ -144,10 +154,11 @@ class StatefulSetRules(KindRules):
     def before_creation(self, child: Desired, creation: Write) -> Write:
         """Return the write that creates the StatefulSet, with enough replicas for the pods that it will adopt.
 
-        If a replacement has saved a successor, that successor is created instead of the manifest.
+        During a replacement, we create the StatefulSet that `before_deletion` has saved, instead of the manifest.
 
-        The reconcile function had no stored StatefulSet to read, so values in its manifest may be guesses. The next
-        reconcile applies the manifest again, and scales the StatefulSet down if the function still asks for that.
+        The reconcile function had no stored StatefulSet to read, so values in its manifest, such as the replicas, may
+        be guesses. The next reconcile applies the manifest again, and scales the StatefulSet down if the function still
+        asks for fewer replicas.
         """
         claims.check_sizes(child)
         if child.id in self._previewed:
@@ -195,7 +206,10 @@ class StatefulSetRules(KindRules):
         self._owner.update(partial(succession.recording, self._owner.engine.name, key, is_replaced))
 
     def _first_creatable(self, child: Desired, choices: list[Json]) -> Json:
-        """Return the first of `choices` that passes admission, whose rules may have changed since the deletion."""
+        """Return the first of `choices` that passes admission, or else the last choice.
+
+        The admission rules may have changed since we deleted the old StatefulSet.
+        """
         for body in choices[:-1]:
             try:
                 self._client.check_creatable(child.kind, plan.with_version(body, {"resourceVersion": ""}))
@@ -208,7 +222,7 @@ class StatefulSetRules(KindRules):
     def _check_no_claim_is_larger(self, child: Desired, stored: Object) -> None:
         """Raise if the replacement would lower the size in a claim template below the size of an existing claim."""
         if ("spec", "volumeClaimTemplates") in changes.unchanged(child, stored):
-            return  # any difference to the stored size comes from admission
+            return  # our claim templates are unchanged, so any difference from the stored sizes comes from admission
         for template, stored_template, _, claim in self._claims(child, stored):
             if claim is not None and claims.size(template) < min(claims.size(stored_template), claims.size(claim)):
                 raise claims.shrinkage(claim, template)
@@ -220,12 +234,14 @@ class StatefulSetRules(KindRules):
             self._client.send(child.kind, child.id, write)
             obstacle = succession.NOT_OBSERVED
         if obstacle:
-            self._release_pods(stored)  # an earlier attempt may still hold the pods, and this wait can be long
+            # An earlier attempt to replace the StatefulSet may have tied the pods to our owner. Undo that, because this
+            # wait can be long.
+            self._release_pods(stored)
             self._poll(child)
             raise Postponed(f"it has to be replaced, but {obstacle}")
 
     def _correct_status(self, stored: Object) -> None:
-        """If `stored` has the status of its predecessor, make the StatefulSet controller write the status again."""
+        """Make the StatefulSet controller rewrite the status, if that status belongs to the replaced StatefulSet."""
         if succession.has_status_of_predecessor(stored) and not self._dry_run:
             patch = {"metadata": plan.preconditions(stored), "status": {"observedGeneration": None}}
             with suppress(ConflictError, NotFoundError):  # the StatefulSet has changed, so another reconcile follows
@@ -234,7 +250,7 @@ class StatefulSetRules(KindRules):
     def _detach_claims(self, stored: Object) -> None:
         """Remove the owner references that would get the claims deleted together with `stored` or its pods.
 
-        The StatefulSet controller also removes these references, but it may not have processed every claim yet.
+        The StatefulSet controller also removes these references, but it might not have processed every claim yet.
         """
         spec = stored.to_dict()["spec"]
         for name in claims.templates(spec):
@@ -244,10 +260,10 @@ class StatefulSetRules(KindRules):
                     self._client.change(claim, partial(claims.release, stored, pod))
 
     def _forget_predecessor(self, stored: Object) -> None:
-        """Delete the ControllerRevision that a replacement has saved.
+        """Delete the ControllerRevision in which a replacement has saved the old and the new StatefulSet.
 
-        If `stored` came from a stale cache and has been deleted since, the revision is still needed. In that case, keep
-        the revision and postpone the child.
+        `stored` may come from a stale cache, and the StatefulSet may have been deleted since. The revision is then
+        still needed to create the new StatefulSet, so keep the revision and raise `Postponed`.
         """
         if (revision := get_live(self._client.resource(REVISION), succession.revision_key(stored.key))) is not None:
             live = get_live(self._client.resource((stored.api_version, stored.kind)), stored.key)
@@ -258,7 +274,7 @@ class StatefulSetRules(KindRules):
     # After the StatefulSet has been written
 
     def needs_follow_up(self, child: Desired, stored: Object) -> bool:
-        """See `KindRules`. After a restart, the pods and claims of each StatefulSet are checked once."""
+        """See `KindRules`. After an operator restart, the pods and claims of each StatefulSet are checked once."""
         if stored.deletion_timestamp is not None or is_paused(stored):
             return False
         if succession.has_status_of_predecessor(stored):
@@ -294,8 +310,9 @@ class StatefulSetRules(KindRules):
         return self._pod_in_the_way(stored.key, stored.to_dict()["spec"])
 
     def _release_pods(self, stored: Object) -> str:
-        """Release the held pods that `stored` has adopted, and delete the held pods that it cannot use.
+        """Clean up the pods that we *held* (labeled and tied to our owner) during a replacement.
 
+        A pod that `stored` has adopted loses that label and owner reference. A pod that `stored` cannot use is deleted.
         Return a description of a pod that is still held, or "" if there is none.
         """
         spec, waiting = stored.to_dict()["spec"], ""
@@ -310,7 +327,7 @@ class StatefulSetRules(KindRules):
     def _pod_in_the_way(self, key: ObjectKey, spec: Json) -> str:
         """Describe an ownerless pod that the StatefulSet cannot use, or return "" if there is none.
 
-        Someone else has orphaned such a pod. We never held it, so we must not delete it.
+        Such a pod was orphaned by another client, not by our replacement, so we must not delete it.
         """
         for ordinal in pods.ordinals(spec):
             pod = get_live(self._client.resource(POD), ObjectKey(key.namespace, f"{key.name}-{ordinal}"))
@@ -321,7 +338,8 @@ class StatefulSetRules(KindRules):
     def _resize_claims(self, child: Desired, stored: Object) -> tuple[bool, str]:
         """Resize the claims.
 
-        Return whether the claims of all replicas have the desired size, and a message for the Ready condition if not.
+        Return two values: whether the claims of all replicas have the desired size, and a message for the Ready
+        condition that says what the resize is waiting for.
         """
         is_done, is_ready, waiting = True, readiness(stored).ready, ""
         found = [] if child.read else [*self._claims(child, stored)]
@@ -330,7 +348,8 @@ class StatefulSetRules(KindRules):
             claims.check_not_shrunk(self._owner.latest, desired, in_use)
         for template, stored_template, is_in_use, claim in found:
             if not is_in_use:
-                continue  # only its name suggests that this claim is ours, so resize it only once a replica uses it
+                # No replica uses this claim, and only its name suggests that it is ours. Resize it once it is in use.
+                continue
             if claim is None or claim.deletion_timestamp is not None:
                 is_done &= claims.size(template) <= claims.size(stored_template)
                 continue
@@ -338,7 +357,7 @@ class StatefulSetRules(KindRules):
                 continue
             if claims.size(claim) < claims.size(template):
                 is_done = False
-                if is_ready:  # otherwise the reason why the pod does not start is the more useful message
+                if is_ready:  # for an unready StatefulSet, the reason why its pod does not start is the better message
                     waiting = waiting or f"the {CLAIM.kind} {claim.name} has to be bound before it can grow"
             elif pending := claims.pending_resize(claim, template):
                 is_done, waiting = False, waiting or pending
@@ -354,15 +373,21 @@ class StatefulSetRules(KindRules):
                 f"{CLAIM.kind} {claim.key} cannot grow to {claims.storage(template)}: {error}"
             ) from error
 
-    # Cleaning up interrupted replacements whose successor will never be created
+    # Cleaning up interrupted replacements, in which the new StatefulSet will never be created
 
     def after_prune(self, outcomes: Collection[Outcome]) -> None:
-        """Delete the held pods of each StatefulSet that is no longer desired and would itself have been pruned."""
+        """Delete the pods left by the interrupted replacement of a StatefulSet that is no longer desired.
+
+        The pods are deleted only if the StatefulSet itself would have been pruned.
+        """
         for key in sorted(self._recorded() - {outcome.id.key for outcome in outcomes}):
             self._abandon(key, [Retention.PRUNE], "its StatefulSet is no longer desired")
 
     def after_deletion(self, is_cascade: Callable[[], bool]) -> None:
-        """Delete the held pods outside the owner's namespace, which the garbage collector will not delete."""
+        """Delete the pods that an interrupted replacement has left outside the owner's namespace.
+
+        These pods cannot have a reference to the owner, so the garbage collector will not delete them.
+        """
         for key in sorted(self._recorded()):
             if self._owner.latest.can_be_referenced(key.namespace):
                 continue
@@ -373,7 +398,7 @@ class StatefulSetRules(KindRules):
                 self._owner.warn("ChildrenKept", f"{message} if they are no longer needed")
 
     def _abandon(self, key: ObjectKey, deletable: Collection[Retention], cause: str) -> None:
-        """Delete the held pods and the ControllerRevision of an interrupted replacement.
+        """Delete the pods and the ControllerRevision that an interrupted replacement has left behind.
 
         Nothing is deleted unless the `Retention` of the StatefulSet is in `deletable`.
         """
@@ -392,7 +417,8 @@ class StatefulSetRules(KindRules):
         child = ChildId(STATEFUL_SET.group, STATEFUL_SET.kind, key)
         if retention(child, kinds[STATEFUL_SET].owns, annotations) not in deletable:
             return
-        # Anyone who can edit the owner can edit its annotation, so the annotation does not prove that we own a pod.
+        # `key` comes from an annotation that anyone who can edit the owner can change, so it does not prove that the
+        # pods are ours. Also require our saved ControllerRevision, or the pod's reference to the owner.
         held = self._pods(key, f"{HELD_FOR}={key.name}")
         for pod in (pod for pod in held if saved or self._owner.latest.is_referenced_by(pod)):
             self._client.change(pod, partial(pods.abandon, cause))
@@ -434,7 +460,7 @@ class StatefulSetRules(KindRules):
 def _state(child: Desired, stored: Object) -> str:
     """Return a value that changes whenever the pods and claims have to be checked again."""
     # If the stored template has an outdated size, each new claim starts at that size and has to be enlarged. A claim
-    # may be recreated without any change to the spec, but the restart of its pod changes the StatefulSet's status. So
-    # in that case, include the resourceVersion.
+    # may be recreated without any change to the spec. We can still notice that, because the restart of the claim's pod
+    # changes the StatefulSet's status, and thus its resourceVersion. So include the resourceVersion in that case.
     is_outdated = claims.with_stored_sizes(child, stored) is not child
     return f"{stored.uid} {stored.generation} {child.digest} {stored.resource_version if is_outdated else ''}"

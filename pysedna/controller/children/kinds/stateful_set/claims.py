@@ -53,8 +53,8 @@ def check_sizes(child: Desired) -> None:
 def with_stored_sizes(child: Desired, stored: Object) -> Desired:
     """Return `child` with the sizes of the claim templates in `stored`, so that the server accepts the update.
 
-    If the manifest has a smaller size than the stored template, the manifest's size is kept. The update is then
-    rejected, unless the stored size is larger only because admission had raised it.
+    A size in the manifest that is smaller than the stored size is left as it is. The server then rejects the update. If
+    the stored size is larger only because admission had raised it, the update still succeeds.
     """
     spec, present = child.manifest.get("spec", {}), templates(stored["spec"])
 
@@ -75,9 +75,9 @@ def with_stored_sizes(child: Desired, stored: Object) -> Desired:
 def check_not_shrunk(owner: Owner, template: JsonView, claims: Sequence[Object]) -> None:
     """Raise TemporaryError if the manifest tries to shrink claims that we have enlarged.
 
-    That is the case if we enlarged all `claims` beyond the size of `template` for an earlier manifest of `owner`. It is
-    not an error if a claim is larger for any other reason. The user may also lower the size again while some claim has
-    not yet reached the lower size.
+    The error requires that, for an earlier manifest of `owner`, we enlarged all `claims` beyond the size of `template`.
+    A claim that is larger for any other reason causes no error. There is also no error while the actual capacity of
+    some claim is still below the size of `template`, so the user can lower a request that has not been fulfilled.
     """
     if claims and all(
         _requested(owner, each) > size(template) and not _lacks_capacity(each, template) for each in claims
@@ -129,7 +129,7 @@ def pending_resize(claim: Object, template: JsonView) -> str:
 
 
 def release(stateful_set: Object, pod_name: str | None, claim: Object) -> Write | None:
-    """Return the write that keeps `claim` from being deleted with its StatefulSet, or with the pod of this name."""
+    """Return the write that keeps `claim` from being deleted with `stateful_set` or with the pod `pod_name`."""
     references = claim.to_dict()["metadata"].get("ownerReferences") or []
     kept = [
         each
@@ -160,7 +160,10 @@ def _lacks_capacity(claim: Object, template: JsonView) -> bool:
 
 
 def _requested(owner: Owner, claim: Object) -> Decimal:
-    """Return the bytes that `resize` has last requested for this owner, or 0. Admission may have rounded them up."""
+    """Return the size in bytes that `resize` last requested for `claim` on behalf of `owner`, or 0.
+
+    The claim's spec might have a larger size, because admission can round the request up.
+    """
     quantity, _, uid = claim.annotations.get(REQUESTED_SIZE, "").partition(" ")
     with suppress(ValueError):
         return exact_quantity(quantity if uid == owner.obj.uid else 0)

@@ -45,11 +45,11 @@ def replacement(stored: Object, manifest: Json) -> Replacement:
 
 
 def misfit(pod: Json, spec: Json) -> str:
-    """Return why a StatefulSet with this spec cannot use a pod of its predecessor; "" if it can.
+    """Return why a StatefulSet with this spec cannot use a pod of the StatefulSet that it replaces; "" if it can.
 
-    The StatefulSet controller cannot repair any of these mismatches. With a changed selector, it fails to create a pod
-    of the same name. With a changed serviceName, it leaves the pod under its old DNS name. With a new claim template,
-    it fails to add the volume to the pod.
+    The StatefulSet controller cannot repair any of the three possible mismatches. With a changed selector, it does not
+    adopt the pod, and fails to create another pod of the same name. With a changed serviceName, it leaves the pod under
+    its old DNS name. With a new claim template, it fails to add the volume to the pod.
     """
     if not LabelSelector.from_dict(spec.get("selector") or {}).matches(pod["metadata"].get("labels") or {}):
         return "the selector has changed"
@@ -71,7 +71,7 @@ def ordinals(spec: Json) -> range:
 
 
 def replicas_to_adopt(name: str, spec: Json, pods: Iterable[Object]) -> int:
-    """Return how many replicas a new StatefulSet needs in order to keep all its ownerless pods among `pods`."""
+    """Return how many replicas a new StatefulSet needs so that it deletes none of the `pods` that it could adopt."""
     found = [0]
     for pod in pods:
         if _is_adoptable(name, pod):
@@ -80,20 +80,30 @@ def replicas_to_adopt(name: str, spec: Json, pods: Iterable[Object]) -> int:
 
 
 def hold(owner: Owner, stateful_set: Object, pod: Object) -> Write | None:
-    """Return the write that holds a pod while `stateful_set` is replaced, or None if that set does not control it."""
+    """Return the write that holds a pod (labels it and ties it to `owner`) while `stateful_set` is replaced.
+
+    Return None if `stateful_set` is not the pod's controller.
+    """
     if pod.controller is None or pod.controller.uid != stateful_set.uid:
         return None
     return _hold(owner, stateful_set.name, pod)
 
 
 def hold_misfit(owner: Owner, name: str, spec: Json, pod: Object) -> Write | None:
-    """Return the write that holds an ownerless pod which a new StatefulSet would adopt, but could not repair."""
+    """Return the write that holds (labels and ties to `owner`) an ownerless pod that the new StatefulSet cannot use.
+
+    The StatefulSet would adopt such a pod, but could not repair it. Holding the pod lets `let_go` delete it later.
+    """
     is_due = _is_adoptable(name, pod) and tracking.HELD_FOR not in pod.labels and misfit(pod.to_dict(), spec)
     return _hold(owner, name, pod) if is_due else None
 
 
 def let_go(owner: Owner, spec: Json, pod: Object) -> Write | None:
-    """Return the write that deletes a held pod if it is incompatible with `spec`, or that releases it once adopted."""
+    """Return the write that ends our hold on a pod, once the new StatefulSet with this `spec` exists.
+
+    A pod that is incompatible with `spec` is deleted. A pod that the StatefulSet has adopted loses the label and the
+    owner reference that `hold` added.
+    """
     if pod.deletion_timestamp is not None:
         return None
     if obstacle := misfit(pod.to_dict(), spec):
@@ -103,7 +113,7 @@ def let_go(owner: Owner, spec: Json, pod: Object) -> Write | None:
 
 
 def abandon(cause: str, pod: Object) -> Write | None:
-    """Return the write that deletes a held pod whose StatefulSet will not be created again."""
+    """Return the write that deletes a pod left by a replacement whose new StatefulSet will never be created."""
     return None if pod.deletion_timestamp is not None or is_paused(pod) else deletion(pod, cause)
 
 

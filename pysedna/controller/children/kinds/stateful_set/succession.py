@@ -6,8 +6,8 @@ A replacement deletes the old StatefulSet (the *predecessor*) with the policy Or
 - The StatefulSet controller has observed the latest spec. While that controller is still working, it may add an owner
   reference to a pod or a PersistentVolumeClaim after the garbage collector has orphaned the other objects. That pod or
   claim would then be deleted.
-- No partition is holding back a rollout. The successor knows only one revision, so a pod below the partition would be
-  recreated with the new template.
+- No partition is holding back a rollout. The successor knows only the new pod template. So if a pod below the partition
+  were recreated, it would get the new template, which the partition is meant to prevent.
 - The retention policy does not delete claims with the StatefulSet. If it does, we set ``whenDeleted: Retain`` first,
   and wait until the controller has observed that change too.
 
@@ -19,8 +19,8 @@ Until the successor is created, we save it in a ControllerRevision, together wit
 annotation of the owner would be unsafe, because anyone who can edit the owner could then put any field into the pods.
 
 An annotation of the owner, the *record*, lists only the names of the StatefulSets whose replacement has begun. If the
-record does not list a StatefulSet, its ControllerRevision is left over from another owner, and we ignore it. The record
-also lets us find the held pods (see `pods`) if the StatefulSet is no longer desired.
+record does not list a StatefulSet, its ControllerRevision is left over from another owner, and we ignore it. If the
+StatefulSet is no longer desired, the record also lets us find the pods that the replacement has left (see `pods`).
 """
 
 from __future__ import annotations
@@ -47,14 +47,16 @@ NOT_OBSERVED = "its controller has not seen its latest spec yet"
 
 _POLICY = "persistentVolumeClaimRetentionPolicy"
 # The field manager for our changes to the retention policy. It differs from the reconciler's field manager so that
-# these changes count as drift. If the user reverts the immutable field, drift repair restores the manifest's policy.
+# these changes count as drift. If the user reverts the change that required the replacement, the normal repair of drift
+# then restores the manifest's policy.
 _MANAGER = "pysedna-replacement"
 _NAME = re.compile(r"[a-z0-9][a-z0-9.-]*")
-_INHERITING = "inheriting"  # stored as the digest while we still manage inherited fields that the manifest lacks
+# The value of the digest annotation while we still manage fields of a new StatefulSet that its manifest lacks.
+_INHERITING = "inheriting"
 
 
 class Saved(NamedTuple):
-    """The content of the ControllerRevision.
+    """The content of the ControllerRevision: the old StatefulSet (`predecessor`) and the new one (`successor`).
 
     :param desired_spec: the part of the successor's spec that comes from our manifest
     :param owner_digest: a digest of the owner's spec at the time when the successor was computed
@@ -77,7 +79,10 @@ def recorded(owner: Object, reconciler: str) -> set[ObjectKey]:
 
 
 def recording(reconciler: str, key: ObjectKey, is_replaced: bool, owner: Object) -> Json | None:
-    """Return the patch that adds a StatefulSet to the owner's record, or removes it; None if that changes nothing."""
+    """Return the patch for the owner annotation that lists the StatefulSets that are being replaced.
+
+    The patch adds `key` if `is_replaced` is true, and otherwise removes it. Return None if nothing would change.
+    """
     keys = recorded(owner, reconciler)
     if (key in keys) == is_replaced:
         return None
@@ -102,9 +107,9 @@ def obstacle(child: Desired, stored: Object, new_spec: Json) -> str:
 def has_status_of_predecessor(stored: Object) -> bool:
     """Return whether the observedGeneration of `stored` is higher than its generation.
 
-    A slow StatefulSet controller may retry its last status write for the predecessor. That write addresses the object
-    by name, so it can land on the successor. The controller never lowers observedGeneration by itself, so the successor
-    would never count as ready, or as safe to replace.
+    After a replacement, a slow StatefulSet controller may retry its last status write for the old StatefulSet. That
+    write addresses the object by name, so it can land on the new StatefulSet. The controller never lowers
+    observedGeneration by itself, so the new StatefulSet would never count as ready, or as safe to replace.
     """
     return bool(stored.get("status", {}).get("observedGeneration", 0) > stored.generation)
 
@@ -131,12 +136,12 @@ def restore_policy(child: Desired, stored: Object) -> Write | None:
 
 
 def revision_key(stateful_set: ObjectKey) -> ObjectKey:
-    """Return the key of the ControllerRevision that holds the predecessor of a StatefulSet."""
+    """Return the key of the ControllerRevision in which a StatefulSet is saved while it is replaced."""
     return ObjectKey(stateful_set.namespace, f"{stateful_set.name}.predecessor")
 
 
 def saving(owner: Owner, child: Desired, stored: Object, new: Json) -> Write:
-    """Return the write that creates the ControllerRevision that holds `stored` and its successor `new`."""
+    """Return the write that saves the StatefulSet `stored` and its replacement `new` in a ControllerRevision."""
     key = revision_key(stored.key)
     metadata: Json = {"name": key.name, "namespace": key.namespace, "resourceVersion": ""}
     if owner.can_be_referenced(key.namespace):
@@ -164,13 +169,14 @@ def saved_in(revision: Object | None, owner: Owner) -> Saved | None:
 
 
 def choices(owner: Owner, body: Json, saved: Saved) -> list[Json]:
-    """Return the bodies from which a deleted StatefulSet may be created again, the best choice first.
+    """Return the bodies from which a StatefulSet can be created again during a replacement, the best choice first.
 
-    The best choice is normally the saved successor. The manifest `body` of this reconcile may differ from the successor
-    because the reconcile function had to guess some values, so `body` is applied afterwards.
+    The best choice is normally the new StatefulSet that we saved before the deletion (`Saved.successor`). `body` is the
+    manifest of this reconcile. It may contain guesses, because the reconcile function had no StatefulSet to read, so it
+    is the last choice. Normally the manifest is applied only after the creation.
 
     However, the user may have changed the manifest since the deletion. The saved successor is then outdated, and could
-    restart pods or delete claims. In that case, the best choice is to restore the predecessor.
+    restart pods or delete claims. In that case, the best choice is to restore the old StatefulSet.
     """
     old, new = saved.predecessor, saved.successor
     was, would = (replacement(Object.from_dict(old), each).outcome for each in (new, body))
@@ -183,9 +189,9 @@ def retaining_claims(body: Json, desired_spec: Json) -> Json:
     """Return `body` with ``whenDeleted: Delete`` changed to Retain. With any other policy, return `body` itself.
 
     If the owner is deleted with ``--cascade=orphan`` just before we create the StatefulSet, the garbage collector
-    deletes the new StatefulSet. With the policy Delete, that would delete the existing claims too. The write of
-    `disown` later checks that the owner still exists. The policy is then restored, in the same way as after
-    `retain_claims`.
+    deletes the new StatefulSet. With the policy Delete, that would delete the existing claims too. So we create the
+    StatefulSet with Retain. Before we send the next write (`disown`), we check that the owner still exists. The policy
+    Delete is then restored, in the same way as after `retain_claims`.
     """
     if (policy := body["spec"].get(_POLICY, {})).get("whenDeleted") != "Delete":
         return body
@@ -195,7 +201,11 @@ def retaining_claims(body: Json, desired_spec: Json) -> Json:
 
 
 def successor(owner: Owner, child: Desired, predecessor: Json) -> Json:
-    """Return `child` with all labels, annotations and fields of `predecessor` that an update would keep."""
+    """Return the StatefulSet that replaces `predecessor`.
+
+    The result is the manifest of `child`, plus the labels, annotations and fields of `predecessor` that an update would
+    have kept.
+    """
     body, manager = plan.body_of(owner, child, None), owner.reconciler
     body["metadata"]["annotations"][tracking.PARTS] = changes.record(child)
     ours, theirs = fields.applied(predecessor, manager) or {}, fields.of_others(predecessor, manager)
@@ -206,13 +216,17 @@ def successor(owner: Owner, child: Desired, predecessor: Json) -> Json:
     spec, desired = dict(result.get("spec", {})), body.get("spec", {})
     if tracking.WHEN_DELETED in predecessor["metadata"].get("annotations", {}):
         spec[_POLICY] = spec.get(_POLICY, {}) | {"whenDeleted": _when_deleted(desired, predecessor)}
-    if desired.get("updateStrategy", {}).get("type") == "OnDelete":  # the default of rollingUpdate would be invalid
+    # With OnDelete, the server would reject the defaulted rollingUpdate that we have copied from the old StatefulSet.
+    if desired.get("updateStrategy", {}).get("type") == "OnDelete":
         spec["updateStrategy"] = desired["updateStrategy"]
     return result | {"spec": spec | {"replicas": desired.get("replicas", predecessor["spec"]["replicas"])}}
 
 
 def inheriting(creation: Write, body: Json) -> Write:
-    """Return the write that creates `body`, which has fields that the manifest lacks. `disown` has to follow."""
+    """Return the write that creates a StatefulSet from `body`, which has fields that the manifest lacks.
+
+    The write from `disown` has to be sent afterwards, to give up our ownership of those fields.
+    """
     annotations = body["metadata"]["annotations"] | {tracking.DIGEST: _INHERITING}
     return replace(creation, body=body | {"metadata": body["metadata"] | {"annotations": annotations}}, last=False)
 
@@ -223,12 +237,13 @@ def is_inheriting(stored: Object) -> bool:
 
 
 def disown(owner: Owner, child: Desired, stored: Object, saved: Saved | None) -> Write:
-    """Return the write that gives up our ownership of the fields that a new StatefulSet has inherited.
+    """Return the write that gives up our ownership of the fields that a new StatefulSet has but its manifest lacks.
 
     If we kept managing these fields, our next apply would remove them.
 
-    The write also clears the digest, so that the *next* reconcile applies its manifest. The current reconcile must not
-    apply the manifest, because the reconcile function has not seen the StatefulSet and may have guessed the replicas.
+    The write also clears the digest annotation, so that the *next* reconcile applies its manifest. The current
+    reconcile must not apply the manifest, because the reconcile function has not seen the StatefulSet and may have
+    guessed the replicas.
     """
     manifest, present, entries = plan.body_of(owner, child, stored), stored.to_dict(), None
     if saved is not None and _parts(present) == _parts(saved.successor):
@@ -253,7 +268,10 @@ def _digest(owner: Owner) -> str:
 
 
 def _with_identity_of(body: Json, saved: Json) -> Json:
-    """Return `saved` with the name and the owner of `body`. The owner may have been restored since, with a new uid."""
+    """Return the saved StatefulSet `saved` with the name and the owner of `body`.
+
+    The owner may have been restored from a backup since the StatefulSet was saved, and would then have a new uid.
+    """
     metadata, kept = body["metadata"], saved["metadata"]
     labels = kept.get("labels", {}) | metadata["labels"]
     annotations = kept["annotations"] | metadata["annotations"] | {tracking.PARTS: kept["annotations"][tracking.PARTS]}

@@ -20,8 +20,8 @@ def wanted_version(
 ) -> str | None:
     """Return the API version in which to send a request to a webhook, or None if the webhook does not match it.
 
-    `versions` lists all served versions of the resource. A webhook with the match policy Equivalent is also called if
-    its rules name one of these versions other than the version of the request.
+    `versions` lists all served versions of the resource. A webhook with the match policy Equivalent does not need a
+    rule for the version of the request: a rule for any of these versions is enough.
     """
     in_namespace = request.namespace or request.resource.resource == "namespaces"
     if in_namespace and not LabelSelector.from_dict(webhook["namespaceSelector"]).matches(namespace_labels):
@@ -86,10 +86,11 @@ def condition_problems(conditions: list[Json], path: str) -> Iterator[FieldError
 def conditions_match(conditions: list[Json], request: Json) -> bool:
     """Return whether none of the match conditions evaluates to false for the request in an AdmissionReview.
 
-    Raises ValueError if no condition is false but some condition cannot be evaluated, for example because a field is
-    missing.
+    A false condition takes precedence over errors. Otherwise, ValueError is raised if a condition cannot be evaluated,
+    for example because it reads a missing field.
     """
-    # Kubernetes leaves out empty fields, so an expression must check with `has` whether there is a subresource.
+    # Leave out the empty fields of the request, as Kubernetes does. For example, `request.subResource` is absent in a
+    # request without a subresource, and an expression must test for that field with `has`.
     seen = {
         name: value for name, value in request.items() if name not in ("uid", "object", "oldObject") and value != ""
     }

@@ -1,7 +1,7 @@
 """Calls the admission webhooks for a write: first the mutating webhooks one by one, then the validating webhooks.
 
-Other writes can happen while the webhooks are being called. `pysedna.testing.apiserver.registry.writes` therefore
-checks afterwards whether the object has changed.
+Other requests can change the object while the webhooks are being called. After the calls,
+`pysedna.testing.apiserver.registry.writes` therefore checks whether the object has changed.
 """
 
 from __future__ import annotations
@@ -76,7 +76,7 @@ class Review:
         return new
 
     async def validate_deletion(self, old: Json) -> None:
-        """Call the mutating and validating webhooks for a deletion. No webhook may return a patch."""
+        """Call the mutating and validating webhooks for a deletion. Raises InternalError if one returns a patch."""
         for _, webhook in self._webhooks(_MUTATING):
             verdict = await self._send(webhook, None, old, mutating=True)
             if verdict is not None and verdict.patch:
@@ -105,7 +105,7 @@ class Review:
         """Call a webhook, and return its response.
 
         Returns None if the webhook does not match the request, or if the call fails and the failure policy is Ignore.
-        Raises ApiError if the webhook denies the request, or if a failure is not ignored.
+        Raises ApiError if the webhook denies the request, or if the call fails and the failure policy is Fail.
         """
         uid, name = str(uuid.uuid4()), webhook["name"]
         request = msgspec.structs.replace(self._request, uid=uid, object=new, old_object=old)
@@ -169,7 +169,8 @@ def _body(request: Request, version: str) -> bytes:
         "requestSubResource": request.subresource,
     }
     body["resource"] = {**body["resource"], "version": version}
-    # A Scale belongs to a different group than its resource, and keeps its own version.
+    # Convert the objects to the webhook's version, unless they are Scales. A Scale is in the group "autoscaling" and
+    # not in the group of the scaled resource, so its version does not depend on the version of that resource.
     if version != request.resource.version and request.kind.group == request.resource.group:
         body["kind"] = {**body["kind"], "version": version}
         for field in ("object", "oldObject"):

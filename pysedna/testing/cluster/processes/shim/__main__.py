@@ -4,8 +4,8 @@ The first line on standard input is the *launch*, a JSON object that describes h
 have the form `stop SECONDS`. If standard input is closed, the shim assumes that the node has died and kills the
 container.
 
-The shim reports to the node on standard output. It first writes `{"started": TIME}` or `{"error": TEXT}`. When the
-container has ended, it writes `{"exit_code": N, "out_of_memory": BOOL}`.
+This program, the *shim*, reports to the node on standard output. It first writes `{"started": TIME}` or
+`{"error": TEXT}`. When the container has ended, it writes `{"exit_code": N, "out_of_memory": BOOL}`.
 
 With the arguments `exec FILE tty|- COMMAND...`, the shim instead runs another command in the environment of a running
 container, and reads the container's launch from FILE.
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from pysedna.testing.cluster.processes.shim.descendants import adopt, kill_all, memory_used
     from pysedna.testing.cluster.processes.shim.log import Log
     from pysedna.testing.cluster.processes.shim.pidfd import pidfd_open, pidfd_send_signal
-else:  # The shim's directory is on sys.path. Importing through the package would load the whole cluster.
+else:  # This directory is on sys.path. Import from it, because importing the package would load the whole cluster.
     import spawn
     from addresses import Addresses
     from descendants import adopt, kill_all, memory_used
@@ -105,7 +105,7 @@ def _read_line() -> str:
 
 
 def _report(**message: Any) -> None:
-    with suppress(BrokenPipeError):  # the node has died
+    with suppress(BrokenPipeError):  # the node, which reads our standard output, may have died
         os.write(1, json.dumps(message).encode() + b"\n")
 
 
@@ -136,7 +136,7 @@ def execute(file: str, terminal: str, *command: str) -> int:
 
 
 if __name__ == "__main__":
-    # The embedded cluster blocks signals, and signal masks are inherited.
+    # Unblock all signals. The embedded cluster blocks some signals, and this process has inherited its signal mask.
     signal.pthread_sigmask(signal.SIG_SETMASK, [])
     if sys.argv[1:2] == ["exec"]:
         sys.exit(execute(*sys.argv[2:]))

@@ -4,9 +4,9 @@ A seccomp filter makes the kernel pause each `bind` and `connect` call and send 
 calls a *question*. We rewrite the address in the caller's memory if necessary, and then let the call continue. The
 address is replaced with the pod's address in two cases:
 
-- A `bind` is for all interfaces or for a non-loopback address. As a result, two pods can listen on the same port, and
-  other machines cannot reach a pod's ports. A `bind` to port 0 is not changed, because such sockets often connect to
-  other machines.
+- A `bind` is for all interfaces or for a non-loopback address. Because the address is replaced, two pods can listen on
+  the same port, and other machines cannot reach a pod's ports. A `bind` to port 0 is not changed, because such sockets
+  often connect to other machines.
 - A `connect` goes to localhost, and the pod itself listens on the requested port.
 """
 
@@ -22,7 +22,7 @@ from contextlib import suppress
 TYPE_CHECKING = False
 if TYPE_CHECKING or __package__:
     from pysedna.testing.cluster.processes.shim.pidfd import pidfd_open
-else:  # when this module runs inside the shim, the shim's directory is on sys.path
+else:  # when a container is started, this package's directory is run as a script and is on sys.path
     from pidfd import pidfd_open
 
 # For each architecture: the system call numbers of bind, connect and seccomp, and the kernel's AUDIT_ARCH value.
@@ -78,12 +78,12 @@ class Addresses:
         try:
             fcntl.ioctl(self.listener, _RECEIVE, question)
         except FileNotFoundError:
-            return True  # the process was killed while it waited
+            return True  # the calling process was killed while it waited for our answer
         except OSError:
             return False
         number, thread, _, call = struct.unpack_from("QIIi", question)
         descriptor, pointer = struct.unpack_from("QQ", question, 32)  # the first two arguments
-        # An error means that the call is invalid, or that the process has ended.
+        # An error here means that the intercepted call has invalid arguments, or that the calling process has ended.
         with suppress(OSError, struct.error), open(f"/proc/{thread}/mem", "r+b", buffering=0) as memory:
             memory.seek(pointer)
             offset, change = self._change(call, memory.read(24), thread, descriptor)

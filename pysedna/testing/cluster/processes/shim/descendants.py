@@ -18,8 +18,8 @@ def adopt() -> None:
 def kill_all() -> None:
     """Kill all descendants and wait until they have ended.
 
-    A process that keeps forking and exiting could outrun a scan of the whole process tree. To be fast enough, each
-    round only kills the direct children of this process.
+    Scanning the whole process tree is too slow to catch a process that keeps forking and exiting. Each round of the
+    loop therefore only kills the direct children of this process.
     """
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGCHLD])
     while True:
@@ -42,7 +42,7 @@ def memory_used() -> int:
 
 def _memory_below(pid: int | str) -> int:
     total = 0
-    with suppress(OSError):  # a process has ended
+    with suppress(OSError):  # a process may exit while we are reading its files in /proc
         for child in _children_of(pid):
             with open(f"/proc/{child}/statm") as file:
                 total += int(file.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")

@@ -23,8 +23,8 @@ _DETACH = 2
 def enter_private_mounts(root: str, mounts: Sequence[tuple[str, str, bool]]) -> None:
     """Move this process into new mount and host name (UTS) namespaces, and mount the volumes.
 
-    A target that does not exist is created in a tmpfs, so the real file system is not changed. The existing entries of
-    the target's parent directory stay visible.
+    If the target path of a mount does not exist, it is created in a tmpfs, so the real file system is not changed. The
+    existing entries of the target's parent directory stay visible.
 
     :param root: an empty directory in which the new root is assembled.
     :param mounts: the source, the target and the read-only flag of each mount.
@@ -36,7 +36,8 @@ def enter_private_mounts(root: str, mounts: Sequence[tuple[str, str, bool]]) -> 
     _mirror("/", root, mirrored)
     found = sorted((os.path.realpath(target), source, read_only) for source, target, read_only in mounts)
     targets = [target for target, _, _ in found]
-    # Create all mount points before mounting any volume, because `_place` replaces directories.
+    # Create all mount points before mounting any volume. `_place` unmounts and rebuilds parent directories, which would
+    # remove a volume that was already mounted below them.
     for target, source, _ in found:
         if not any(target.startswith(f"{other}/") for other in targets):
             _place(root, target, mirrored, directory=os.path.isdir(source))
@@ -90,7 +91,7 @@ def _place(root: str, target: str, mirrored: set[str], *, directory: bool) -> No
         if not os.path.lexists(root + parent):
             os.mkdir(root + parent)
             mirrored.add(parent)
-        elif parent not in mirrored:  # this is still a bind mount of the real directory, which we must not modify
+        elif parent not in mirrored:  # `parent` is still a bind mount of a real directory, which we must not modify
             _call("umount2", root + parent, _DETACH)
             _mirror(parent, root + parent, mirrored)
     _create(root + target, directory=directory)

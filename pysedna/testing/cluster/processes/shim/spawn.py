@@ -37,7 +37,7 @@ class Started:
 
 
 def start(launch: dict[str, Any]) -> Started:
-    """Start the command of a launch, and return as soon as the command is running or has failed to start."""
+    """Start the container that `launch` describes. Return as soon as its command is running or has failed to start."""
     output, writer = os.pipe()
     errors, error_writer = os.pipe()
     near, far = _socket.socketpair()
