@@ -16,7 +16,15 @@ NAME = re.compile(r"([A-Za-z]\w*(?:\.\w+)*)(?:\(.*\))?")
 # The pages call instances of these classes by the name of the class.
 INSTANCES = {"client": "Client", "context": "Context", "manager": "Manager"}
 # In the pages, these words usually mean a condition, a reason or a kind of Kubernetes.
-OTHER_MEANINGS = {"Event", "Job", "Problem", "Record", "Table"}
+OTHER_MEANINGS = {
+    "BadReport",
+    "Event",
+    "InsecureConnection",
+    "Job",
+    "Problem",
+    "Record",
+    "Table",
+}
 
 
 def unambiguous_names(objects):
@@ -33,7 +41,7 @@ def unambiguous_names(objects):
         for start in range(len(parts) - 1):
             found[".".join(parts[start:])].add(entry)
         is_class = entry.objtype in ("class", "exception")
-        if is_class or (entry.objtype == "function" and "_" in parts[-1]):
+        if is_class or (entry.objtype in ("function", "method") and "_" in parts[-1]):
             found[parts[-1]].add(entry)
     return {
         name: next(iter(entries))

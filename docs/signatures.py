@@ -155,6 +155,8 @@ def type_text(module, annotation):
 
 def default_text(module, default):
     match default:
+        case ast.Lambda(body=ast.Constant(None)):  # Sphinx would hide its body
+            return "DO_NOTHING"
         case ast.Name("_FACTORY"):
             return "SAME_AS_THE_FACTORY"
         case ast.Name(name) if name.isupper():  # a constant that the reader cannot see
@@ -192,6 +194,8 @@ def options_of(function, annotation):
         case ast.Subscript(ast.Name("Unpack"), ast.Name(name)):
             module, _ = find(function.__module__, name)
             received = keywords_of(RECEIVERS[name])
+            if "workers" in received:  # the manager chooses, unless it is given
+                received["workers"] = received["workers"].replace(default=Text("None"))
             fields = annotated_fields(getattr(sys.modules[module], name))
             return [
                 received[key].replace(annotation=Text(type_text(home, node.annotation)))
