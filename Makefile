@@ -176,6 +176,8 @@ $(VENV)/.installed-%: setup.cfg pyproject.toml constraints.txt
 	$(call FROM_CONDA,lowest,python=3.11 uv)
 	build/lowest/bin/uv venv --quiet --clear --python build/lowest/bin/python .venv-lowest
 	build/lowest/bin/uv pip install --python .venv-lowest/bin/python --resolution lowest-direct --editable '.[test]'
+	@# A library that only the tests use needs a newer click, but runs without it. So go back to our own bounds.
+	build/lowest/bin/uv pip install --python .venv-lowest/bin/python --resolution lowest-direct --upgrade --editable .
 	@touch $@
 
 $(LLM_VENV)/.installed: setup.cfg examples/language_models/requirements.txt
